@@ -107,7 +107,7 @@ async fn a_removal_waits_for_a_refill_that_takes_longer_than_the_request_timeout
 }
 
 #[tokio::test(start_paused = true)]
-pub(super) async fn the_blocks_of_a_dead_member_are_given_up_only_by_force() {
+async fn the_blocks_of_a_dead_member_are_given_up_only_by_force() {
     let mut group = with_one_copy().await;
     group.crash(1).await;
     group.traffic.lock().loses_transfers = false;
@@ -118,6 +118,17 @@ pub(super) async fn the_blocks_of_a_dead_member_are_given_up_only_by_force() {
         soon(group[id].accept_store()).await.unwrap();
     }
     until(async || group[2].peers()[0].blocks.is_some_and(|blocks| blocks.is_complete() && blocks.lost == 20)).await;
+}
+
+#[tokio::test(start_paused = true)]
+pub(super) async fn a_block_is_not_lost_while_a_member_that_may_have_it_is_down() {
+    let mut group = Group::of(3, 3).await;
+    group.compact().await;
+    group.crash(1).await;
+    until(async || group[2].read(|_| ()).await.is_ok()).await;
+    [2, 3].into_iter().for_each(|id| group.store(id).damage(&cid(1)));
+    assert!(group.get(2, 1).await.is_err());
+    assert_says(&soon(group[2].remove_member(NodeId(1))).await.unwrap_err(), "member 2 lacks 1 blocks");
 }
 
 #[tokio::test(start_paused = true)]
@@ -169,16 +180,17 @@ pub(super) async fn a_block_that_was_lost_is_fetched_before_the_member_that_foun
 
 #[tokio::test(start_paused = true)]
 pub(super) async fn a_copy_that_a_power_cut_tears_during_a_refill_does_not_count() {
-    for group in Group::of_both_kinds(2) {
+    // A store that has kept a block is still recognised.
+    for (group, kept) in [0, 1].into_iter().flat_map(|kept| Group::of_both_kinds(2).map(|group| (group, kept))) {
         let mut group = group.started(5).await;
         group.shut_down(2).await;
         let store = group.store(2);
-        store.replace(BTreeMap::new());
+        (kept..5).for_each(|number| store.overwrite(&cid(number), None));
         group.traffic.lock().transfer_time = 500;
         group.start(2).await;
         until(async || !group.traffic.lock().transfers.is_empty()).await;
         group.crash(2).await;
-        store.replace((0..5).map(|number| (cid(number), "torn".into())).collect());
+        (kept..5).for_each(|number| store.overwrite(&cid(number), Some("torn".into())));
         group.start(2).await;
         soon(group[2].remove_member(NodeId(1))).await.unwrap();
         store.assert_holds(0..5);

@@ -52,7 +52,7 @@ fn each_injected_bug_of_a_replicated_block_store_fails_a_test() {
         ("ReadErrorDeniesBlock", holders::a_read_error_does_not_make_a_block_lost),
         ("ReadErrorDeletesCopy", read_errors::a_repair_deletes_no_copy_that_it_cannot_read),
         ("UnreadableCopyCounted", read_errors::a_copy_that_stays_unreadable_is_not_counted_as_repaired),
-        ("LostWithoutAllDenials", holders::the_blocks_of_a_dead_member_are_given_up_only_by_force),
+        ("LostWithoutAllDenials", holders::a_block_is_not_lost_while_a_member_that_may_have_it_is_down),
         ("SharedCopyDeleted", multihashes::the_copy_stays_until_its_last_cid_is_deleted_also_after_a_restart),
         ("AdoptionReturnsEarly", adoptions::an_adoption_returns_once_a_majority_has_the_blocks),
         (
@@ -105,6 +105,7 @@ fn each_injected_bug_of_a_replicated_block_store_fails_a_test() {
         ),
         ("FrozenViewSeesLaterEntries", own_state::the_entries_behave_like_a_sorted_map),
         ("RestoreKeepsOldEntries", own_state::the_entries_behave_like_a_sorted_map),
+        ("AttachedBlocksOverlooked", own_state::a_member_keeps_the_attached_blocks_of_the_log_that_a_list_replaces),
         ("AttachedBlocksOverlooked", own_state::request_ids_backups_and_full_stores_work_with_a_state),
         ("StatefulWrapperForwardsDatabase", wrappers::only_a_wrapper_without_state_may_forward_the_database),
     ];

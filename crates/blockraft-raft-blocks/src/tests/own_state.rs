@@ -129,6 +129,22 @@ pub(super) async fn names_and_blocks_survive_restarts_and_reach_a_member_that_wa
 }
 
 #[tokio::test(start_paused = true)]
+pub(super) async fn a_member_keeps_the_attached_blocks_of_the_log_that_a_list_replaces() {
+    for mut group in groups(3).await {
+        compact(&group).await;
+        group[1].append_entry(link(0)).await.unwrap();
+        group[3].read(|_| ()).await.unwrap();
+        group.crash(3).await;
+        group.store(3).cut_power(|| Fate::Lost);
+        group[1].append_entry(link(1)).await.unwrap();
+        compact(&group).await;
+        [1, 2].into_iter().for_each(|id| group.store(id).damage(&cid(0)));
+        start(&mut group, 3).await;
+        assert_eq!(soon(group[3].get(&cid(0))).await.unwrap(), Some(data(0)));
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_member_that_missed_40_small_blocks_of_100_mib_receives_under_1_mib() {
     let [_, mut group] = groups(3).await;
     let large = Bytes::from(Vec::from_iter((0..(1 << 20) + 100).map(|place: u32| (place % 251) as u8)));
