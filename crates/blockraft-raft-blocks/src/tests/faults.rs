@@ -11,8 +11,6 @@ mod operations;
 mod replacements;
 mod volumes;
 
-use core::ops::Range;
-
 use blockraft_test_inputs::{replay_hint, rounds, seeds};
 use blockraft_testkit::Simulation;
 use blockraft_testkit::rand::rngs::StdRng;
@@ -27,18 +25,8 @@ use crate::tests::group::TestApp;
 use crate::tests::store::{Cids, Store, delete, put};
 
 #[test]
-pub(super) fn no_fault_loses_an_acknowledged_put_or_leaves_a_store_incomplete() {
-    run_all(seeds(0..rounds(8, 50)));
-}
-
-/// For the mutation tests. Panics at the first seed that fails.
-#[cfg(seeded_bugs)]
-pub(super) fn run_200_seeds() {
-    run_all(0..200);
-}
-
-fn run_all(seeds: Range<u64>) {
-    for seed in seeds {
+fn no_fault_loses_an_acknowledged_put_or_leaves_a_store_incomplete() {
+    for seed in seeds(0..rounds(8, 50)) {
         println!("{}", replay_hint(seed));
         run(seed);
     }
@@ -69,7 +57,7 @@ fn an_eviction_that_deletes_a_shared_block_is_noticed() {
 
 /// Each seed has its own runtime, which ends the members that still run.
 #[tokio::main(flavor = "current_thread", start_paused = true)]
-async fn run(seed: u64) {
+pub(super) async fn run(seed: u64) {
     simulate(seed, &Model::<Cids>::new(), async || {}).await;
 }
 

@@ -11,15 +11,11 @@ use crate::tests::{
 
 #[test]
 fn each_injected_bug_of_a_replicated_block_store_fails_a_test() {
-    let simulation: fn() = faults::no_fault_loses_an_acknowledged_put_or_leaves_a_store_incomplete;
     let cases: &[(&str, fn())] = &[
         ("LocalSnapshotWithoutFlush", restarts::a_power_cut_of_the_only_member_loses_no_put),
-        ("LocalSnapshotWithoutFlush", simulation),
         ("TornPutKept", restarts::a_power_cut_of_the_only_member_loses_no_put),
-        ("TornPutKept", simulation),
         ("FailedStoreFlushRetried", restarts::a_failed_flush_is_never_retried_and_the_log_is_kept),
         ("StoreUncheckedAtStart", repairs::an_emptied_or_rolled_back_store_is_refilled_without_a_read),
-        ("StoreUncheckedAtStart", simulation),
         ("RepairUnverified", repairs::wrong_bytes_from_a_peer_are_dropped_and_the_repair_is_retried),
         ("RepairUnflushed", repairs::a_damaged_block_is_served_and_repaired_durably),
         ("StoreFlushedOnlyForSnapshots", costs::a_durable_store_is_flushed_after_every_8_mib),
@@ -112,17 +108,54 @@ fn each_injected_bug_of_a_replicated_block_store_fails_a_test() {
     // The tests of `blockraft-raft` cover its other mutations.
     let own = cases.iter().map(|(bug, _)| bug).filter(|bug| !blockraft_raft::planted::ALL.contains(bug));
     assert_eq!(BTreeSet::from_iter(own), BTreeSet::from_iter(planted::ALL));
-    choose(None);
-    simulation();
     let is_missed = |(bug, test): &&(&str, fn())| {
         choose(None);
-        if !core::ptr::fn_addr_eq(*test, simulation) {
-            test();
-        }
+        test();
         choose(Some(bug));
         catch_unwind(test).is_ok()
     };
     assert_eq!(Vec::from_iter(cases.iter().filter(is_missed).map(|(bug, _)| *bug)), [""; 0]);
+}
+
+/// At least one bug for each rule in the crate documentation.
+#[test]
+fn the_simulation_catches_a_bug_against_each_rule_within_200_seeds() {
+    let bugs = [
+        // The six invariants, in their order.
+        "AdoptionReturnsEarly",
+        "LocalSnapshotWithoutFlush",
+        "TornPutKept",
+        "FailedStoreFlushRetried",
+        "HeldBlocksNotInSnapshot",
+        "OwnCopyUnverified",
+        "IncompleteLearnerPromoted",
+        "LastHolderRemoved",
+        "UnrecognisedStoreDeniesBlocks",
+        "AdoptionIgnoresDeletedFiles",
+        // When a file is deleted.
+        "FileDeletedBeforeSave",
+        "SharedCopyDeleted",
+        "ReadErrorDeletesCopy",
+        "UntrackedDeletedDuringAdoption",
+        // Which store is trusted.
+        "StoreUncheckedAtStart",
+        "StoreWithoutItsLabelRecognised",
+        "StoreWithoutItsBlocksRecognised",
+        "ForeignLabelAccepted",
+        "UnrecognisedCopiesUnverified",
+        // What a joining member keeps.
+        "JoinErasesBroughtFiles",
+        // How long a read may take.
+        "HangingReadWithoutDeadline",
+    ];
+    let fails = |seed: &u64| catch_unwind(|| faults::run(*seed)).is_err();
+    for bug in bugs {
+        choose(Some(bug));
+        let seed = (0..200).find(fails).unwrap_or_else(|| panic!("no seed catches {bug}"));
+        choose(None);
+        assert!(!fails(&seed), "seed {seed} also fails without {bug}");
+        println!("seed {seed} is the first to catch {bug}");
+    }
 }
 
 fn choose(bug: Option<&str>) {
