@@ -136,6 +136,11 @@ pub(crate) struct Cluster {
     #[expect(clippy::option_option, reason = "clap's type for an option whose value is optional")]
     block_program: Option<Option<PathBuf>>,
 
+    /// With --raft-program or --block-program: start the members with this program, and upgrade them one by one under
+    /// writes before the other faults
+    #[arg(long, value_name = "PROGRAM", value_parser = server_program::parse, conflicts_with_all = NOT_FOR_RAFT_PROGRAMS, conflicts_with = "control")]
+    old_program: Option<PathBuf>,
+
     /// With --block-program: the transport that the program must use. The example's default is quic
     #[arg(long, value_enum, requires = "block_program", conflicts_with_all = NOT_FOR_RAFT_PROGRAMS, conflicts_with = "raft_program")]
     transport: Option<Transport>,
@@ -162,6 +167,8 @@ impl Cluster {
     pub(crate) fn run(self, workspace: &Workspace) -> Result<()> {
         let skips_flush = self.selection.control == Some(Control::SkippedFlush);
         ensure!(!skips_flush || self.block_program.is_some(), "--control skipped-flush needs --block-program");
+        let has_program = self.raft_program.is_some() || self.block_program.is_some();
+        ensure!(self.old_program.is_none() || has_program, "--old-program needs --raft-program or --block-program");
         if self.of_example.key_value {
             let program = key_value::program(workspace, &self.choice, "key_value")?;
             let scratch = Scratch::claim(self.dir.as_deref(), "key-value")?;
@@ -249,6 +256,7 @@ impl Cluster {
         let example = if protocol == Protocol::Blocks { "block_fault_test" } else { "fault_test" };
         let run = RaftProgram {
             program: program.map_or_else(|| key_value::program(workspace, &self.choice, example), Ok)?,
+            old_program: self.old_program.clone(),
             protocol,
             transport: self.transport,
             seed: self.seed,

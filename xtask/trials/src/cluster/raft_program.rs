@@ -13,6 +13,8 @@ use crate::cluster::key_value::races::{self, Fault};
 
 pub(crate) struct RaftProgram {
     pub(crate) program: PathBuf,
+    /// The program that the members run until their upgrade.
+    pub(crate) old_program: Option<PathBuf>,
     pub(crate) protocol: Protocol,
     pub(crate) transport: Option<Transport>,
     pub(crate) seed: u64,
@@ -54,6 +56,7 @@ impl RaftProgram {
         if let Some(lacking) = group.journal.and_then(|_| disk::lacking()) {
             bail!("can't cause disk faults here: {lacking}");
         }
+        group.old_programs.extend(self.old_program.iter().flat_map(|old| IDS.map(|id| (id, old.clone()))));
         group.start(&IDS, &IDS, Route::Direct)?;
         let checked = group.leader().and_then(|id| self.protocol.check_program(&group[id], group.members.values()));
         checked.context("the program must follow the protocol in docs/rust/fault-tests.md")?;
@@ -75,16 +78,23 @@ impl RaftProgram {
         }
         println!("control: {}", races::control(self.group(folder.join("control"))?)?);
         let has_blocks = self.protocol == Protocol::Blocks;
+        let is_upgrade = self.old_program.is_some();
+        let mixed = [(is_upgrade, UPGRADE), (is_upgrade && self.cuts_links, &[Fault::CutFollower; 2][..])];
         let kinds = [
+            (is_upgrade, UPGRADE),
             (self.fails_syncs, FAILED_SYNCS),
             (self.cuts_links, PARTITIONS),
             (true, FAULTS),
             (self.cuts_power, POWER_CUTS),
             (has_blocks, STORES),
         ];
-        let faults: Vec<Fault> =
-            kinds.into_iter().filter(|(is_on, _)| *is_on).flat_map(|kind| kind.1).copied().collect();
+        let kinds = mixed.into_iter().chain(mixed).chain(kinds);
+        let faults: Vec<Fault> = kinds.filter(|(is_on, _)| *is_on).flat_map(|kind| kind.1).copied().collect();
         println!("faults: {}", races::under_faults(group, &faults, route, self.seed, self.time)?);
+        if is_upgrade {
+            ensure!(group.old_programs.is_empty(), "a member still runs the old program");
+            println!("upgrade: all members moved from the old program to the new one, under writes");
+        }
         if self.cuts_links {
             let seen = group.pairs.protocols();
             ensure!(self.transport.is_none_or(|chosen| chosen.names()[1] == seen), "the members used {seen}");
@@ -121,6 +131,9 @@ impl RaftProgram {
 }
 
 const IDS: [usize; 3] = [1, 2, 3];
+
+/// Upgrades one member, and then changes the leader twice.
+const UPGRADE: &[Fault] = &[Fault::Upgrade, Fault::KillLeader, Fault::StopLeader];
 
 /// Several rounds, because chance decides which sync fails first, and how many writes it covers.
 const FAILED_SYNCS: &[Fault] = &[Fault::FailedSync; 5];

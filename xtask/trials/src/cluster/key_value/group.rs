@@ -37,6 +37,8 @@ pub(crate) struct Group {
     /// A member's own address, and that of its relay.
     addresses: BTreeMap<usize, [SocketAddr; 2]>,
     program: PathBuf,
+    /// The members that are yet to be upgraded, each with the program that it runs until then.
+    pub(crate) old_programs: BTreeMap<usize, PathBuf>,
     pub(crate) folder: PathBuf,
     secret: String,
 }
@@ -74,6 +76,7 @@ impl Group {
             pairs: Pairs::default(),
             addresses,
             program: program.to_owned(),
+            old_programs: BTreeMap::new(),
             folder,
             secret,
         })
@@ -94,7 +97,7 @@ impl Group {
                 let address = if route == Route::Paired { self.pairs.address([id, other], address)? } else { address };
                 list.push(format!("{other}={address}"));
             }
-            let mut command = signal::bound_to_parent(&self.program);
+            let mut command = signal::bound_to_parent(self.old_programs.get(&id).unwrap_or(&self.program));
             command.arg(id.to_string()).arg(self.directory(id)).arg(list.join(","));
             command.env("SECRET", &self.secret).env("NO_COLOR", "1").env("RUST_LIB_BACKTRACE", "0");
             command.envs(self.environment.iter().cloned());

@@ -72,7 +72,14 @@ fn under_fault(
             | Fault::CutFollower
             | Fault::EmptyFollower
     );
-    let victim = if hits_follower { follower } else { leader };
+    let victim = if fault == Fault::Upgrade {
+        let old = Vec::from_iter(group.old_programs.keys().copied());
+        old.get(dice.below(old.len().max(1) as u64) as usize).copied().unwrap_or(leader)
+    } else if hits_follower {
+        follower
+    } else {
+        leader
+    };
     let reader = Some((victim, &[Request::Get][..]));
     let outage = || {
         wait::pause(OUTAGE_TIME_MIN);
@@ -109,8 +116,11 @@ fn under_fault(
             // A later fault could refill a store, and so hide a loss.
             ids.iter().try_for_each(|id| clients.check_contents(group, *id)).map(|()| history)
         }
-        Fault::StopLeader | Fault::StopFollower => {
+        Fault::StopLeader | Fault::StopFollower | Fault::Upgrade => {
             let history = clients.race(group, dice, None, || group[victim].stop().and_then(|()| clients.progress()))?;
+            if fault == Fault::Upgrade {
+                group.old_programs.remove(&victim);
+            }
             group.start(&[victim], &ids, route).map(|()| history)
         }
         Fault::PauseLeader | Fault::PauseFollower => {
@@ -191,6 +201,8 @@ pub(crate) enum Fault {
     KillAll,
     StopLeader,
     StopFollower,
+    /// A member with the old program stops, and restarts with the new one. Once none is left, this restarts the leader.
+    Upgrade,
     PauseLeader,
     PauseFollower,
     ReplaceLeader,
