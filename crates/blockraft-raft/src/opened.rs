@@ -82,7 +82,7 @@ impl<A: App> Opened<A> {
         if app.database().is_some_and(Database::is_block_list) && !app.snapshot().is_of_block_list {
             return Err(ErrorKind::Invalid.saying(
                 "this `App` forwards `database` to a block list, but its snapshots have more, which a restart would lose: keep \
-                 that state with `CidBlocks::with_state`, or wrap `CidBlocks::durable`",
+                 that state with `CidBlocks::with_state` in a new group, or, if there is none, return the inner snapshot unchanged",
             ));
         }
         let mut opened = Self {

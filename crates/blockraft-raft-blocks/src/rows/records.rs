@@ -25,6 +25,7 @@ impl Rows {
 
     /// The row without the changes of the recent layer.
     fn get_older(&self, row: &[u8]) -> io::Result<Option<Vec<u8>>> {
+        self.check()?;
         match (self.sealed.iter().rev().find_map(|layer| layer.records.get(row)), &self.table) {
             (Some(value), _) => Ok(value.clone()),
             (None, Some(table)) => self.checked(table.get(row)),
@@ -58,6 +59,8 @@ impl Rows {
 
     /// About `limit` pairs from the key `first` on. Even an empty page may have a next one.
     pub(crate) fn pairs(&self, map: Map, first: &[u8], limit: usize) -> io::Result<Pairs> {
+        // Closed rows have lost their table, and would look complete without it.
+        self.check()?;
         let start = map.row(first);
         let end = map.end();
         let range = KeyRange { first: &start, end: &end };

@@ -20,7 +20,16 @@ use crate::rows::records::{Pairs, scan};
 /// The keys and values of a [`StateLogic`](crate::StateLogic), ordered by the bytes of the keys.
 ///
 /// With a list on disk, a read may wait for that disk. Make long scans in `RaftNode::read_blocking`.
-#[derive(Clone, Copy)]
+///
+/// A scan reads in pages, whose sizes differ between members. So a command must end a scan before it changes anything, and the
+/// compiler enforces that: a `State` can be borrowed from a [`Transaction`], but not copied.
+///
+/// ```compile_fail,E0507
+/// fn clear(transaction: &mut blockraft_raft_blocks::Transaction<'_>) {
+///     let state = **transaction;
+///     state.scan("").for_each(|(key, _)| transaction.remove(key));
+/// }
+/// ```
 pub struct State<'a>(&'a dyn Access);
 
 impl<'a> State<'a> {

@@ -309,6 +309,18 @@ pub(super) fn the_entries_behave_like_a_sorted_map() {
 }
 
 #[test]
+fn a_snapshot_fails_if_its_table_is_closed_before_the_entries_are_written() {
+    let mut app: Named = Cids::on_disk(Store::default(), MemoryTable::new()).unwrap().with_state();
+    app.apply(StateCommand::new(Command::Set(vec![1], Some(vec![2]))));
+    let database = app.database().unwrap();
+    database.commit(b"position").and_then(|()| database.sync()).unwrap();
+    let snapshot = app.snapshot();
+    app.blocks().0.copies.write().rows_mut().close();
+    let error = snapshot.write_to(&mut Vec::new()).unwrap_err();
+    assert!(error.to_string().contains("the member has stopped"), "{error}");
+}
+
+#[test]
 fn a_command_and_its_save_touch_the_same_rows_with_any_number_of_keys() {
     let set = |number: u32| StateCommand::new(Command::Set(format!("key {number:04}").into(), Some(vec![1])));
     let rows = |keys: u32| {
