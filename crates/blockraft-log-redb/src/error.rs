@@ -3,6 +3,7 @@
 use std::io;
 
 use blockraft_log::Cause;
+use blockraft_log_directory::Refusal;
 use thiserror::Error;
 
 /// Why a log wasn't opened.
@@ -14,8 +15,8 @@ pub enum OpenError {
     Locked,
     /// The directory holds something else, or its version record is lost or damaged. No file was changed.
     #[error(
-        "the directory has files, but no version record of a redb log: if another log engine such as `RocksLog` \
-         created it, open it with that engine"
+        "the directory has files, but no version record of a redb log: if another log engine such as `FileLog` or \
+         `RocksLog` created it, open it with that engine, or migrate it with `RedbLog::migrating_from`"
     )]
     Foreign,
     /// A later version of this crate wrote the log. No file was changed.
@@ -36,6 +37,16 @@ pub enum OpenError {
 }
 
 impl OpenError {
+    pub(crate) fn refused(refusal: Refusal) -> Self {
+        match refusal {
+            Refusal::Locked => Self::Locked,
+            Refusal::Foreign => Self::Foreign,
+            Refusal::Newer { found } => Self::Newer { found },
+            Refusal::Damaged(cause) => Self::Damaged(cause),
+            Refusal::Io(error) => Self::Io(error),
+        }
+    }
+
     /// Tells trouble that may pass, such as a full disk, from a file that is missing, short or wrong.
     pub(crate) fn of(error: impl Into<redb::Error>) -> Self {
         use io::ErrorKind::{InvalidData, NotFound, UnexpectedEof};

@@ -34,8 +34,8 @@
 //!
 //! The cache takes at most 16 MiB, and page digests about 1 % of the file's size. One process per directory. Opening
 //! reads the whole log, on Linux three times. New entries reuse the space of compacted ones. The disk must write a sector
-//! of 512 bytes atomically. There is no repair, and no conversion from or to a RocksDB log: replace the member instead.
-//! The members of a group may use different log engines.
+//! of 512 bytes atomically. There is no repair: replace the member instead. The members of a group may use
+//! different log engines, and [`RedbLog::migrating_from`] converts the log of another engine.
 //!
 //! redb doubles the length of its file when the file is full, up to 4 GiB, and then adds 4 GiB at a time. The unused
 //! part is a hole, so measure a log with `du`, not with `ls -l`.

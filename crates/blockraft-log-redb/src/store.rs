@@ -10,12 +10,13 @@ use blockraft_log::{
     Admission, Anchor, Batch, Cause, CompactError, CreateGroupError, LoadError, LogReader, LogState, LogStore,
     PersistError, ReadError, ResetError, WriteTotals,
 };
+use blockraft_log_directory::{self as shared, Urgency, Watermark, open_or_migrate};
 use blockraft_page_cache::reconcile;
 use blockraft_types::{GroupId, HardState, LogIndex, PersistReceipt};
 use redb::StorageBackend;
 use redb::backends::FileBackend;
 
-use crate::directory::{DATABASE, Directory, Watermark};
+use crate::directory::{DATABASE, Directory};
 use crate::engine::Engine;
 use crate::error::OpenError;
 use crate::pieces::{Layout, fill_pages};
@@ -24,7 +25,7 @@ use crate::tables::{RECORD, Writer};
 
 /// A [`LogStore`] in a redb database.
 #[derive(Debug)]
-#[doc(alias = "BoltStore", alias = "FileLog")]
+#[doc(alias = "BoltStore")]
 pub struct RedbLog {
     pub(crate) engine: Arc<Engine>,
     pub(crate) layout: Layout,
@@ -38,6 +39,17 @@ impl RedbLog {
     /// [`open`](Self::open) as the function that `on_disk` of a `RaftNode`'s builder takes.
     pub fn opener() -> impl FnOnce(&Path) -> Result<Self, Cause> + Send + 'static {
         |path| Ok(Self::open(path)?)
+    }
+
+    /// Like [`opener`](Self::opener), but first migrates a log that `previous` wrote, such as `FileLog::opener()`.
+    ///
+    /// The member keeps its term, vote and entries, and downloads nothing. The migration needs free space for a second
+    /// copy of the log, and then deletes the old one. After a crash, exactly one of the engines opens the complete log,
+    /// and this function continues. `previous` is called only if the directory holds another engine's log.
+    pub fn migrating_from<L: LogStore>(
+        previous: impl FnOnce(&Path) -> Result<L, Cause> + Send + 'static,
+    ) -> impl FnOnce(&Path) -> Result<Self, Cause> + Send + 'static {
+        |path| open_or_migrate(path, shared::Engine::Redb, |path| Ok(Self::open(path)?), previous)
     }
 
     /// Opens and verifies the log in `directory`, or creates one if the directory is missing or empty. Blocks.
@@ -63,16 +75,10 @@ impl RedbLog {
         cache_bytes: usize,
     ) -> Result<Self, OpenError> {
         let directory = Directory::open(path, Engine::create)?;
-        let (mut watermark, acknowledged) = Watermark::open(path)?;
+        let mut watermark = directory.watermark()?;
         let engine = Arc::new(Engine::open(directory, file().map_err(OpenError::of)?, cache_bytes)?);
         let (groups, transactions) = engine.load().map_err(OpenError::of)?;
-        if transactions < acknowledged {
-            let loss = format!("{acknowledged} transactions were acknowledged, but only {transactions} are left");
-            return Err(OpenError::Damaged(loss.into()));
-        }
-        // The member will rely on all that it finds, acknowledged or not.
-        watermark.raise(transactions)?;
-        watermark.sync()?;
+        watermark.confirm(transactions).map_err(OpenError::refused)?;
         Ok(Self { engine, layout: fill_pages, groups, transactions, watermark, totals: WriteTotals::default() })
     }
 
@@ -94,13 +100,10 @@ impl RedbLog {
         });
         written.map_err(|error| self.fail(error))?;
         self.totals.syncs += 1;
-        self.watermark.raise(self.transactions).map_err(|error| self.fail(error))?;
         let old_vote = |group| self.groups.get(group).map(|old| old.hard_state);
         let has_new_vote = states.iter().any(|(group, new)| old_vote(group) != Some(new.hard_state));
-        if has_new_vote || self.transactions.is_multiple_of(WATERMARK_LAG_MAX) {
-            self.watermark.sync().map_err(|error| self.fail(error))?;
-            self.totals.syncs += 1;
-        }
+        let urgency = if has_new_vote { Urgency::Now } else { Urgency::MayLag };
+        self.totals.syncs += self.watermark.raise(self.transactions, urgency).map_err(|error| self.fail(error))?;
         self.groups.extend(states);
         Ok(())
     }
@@ -205,6 +208,3 @@ impl LogStore for RedbLog {
 }
 
 pub(crate) const CACHE_BYTES: usize = 16 << 20;
-
-/// The watermark is synced at least once in so many transactions.
-const WATERMARK_LAG_MAX: u64 = 32;

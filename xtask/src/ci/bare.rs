@@ -108,8 +108,9 @@ fn heavy(tree: &str) -> Vec<&str> {
         .collect()
 }
 
-const BUDGETS: [Budget; 6] = [
+const BUDGETS: [Budget; 7] = [
     Budget { name: "blockraft-raft", packages_max: 60, banned: &["cc", "cid"] },
+    Budget { name: "blockraft-log-file", packages_max: usize::MAX, banned: &["cc", "cid"] },
     Budget { name: "blockraft-log-redb", packages_max: usize::MAX, banned: &["cc", "cid"] },
     Budget { name: "blockraft-raft-blocks", packages_max: usize::MAX, banned: &["librocksdb-sys"] },
     Budget { name: "library-demo", packages_max: 200, banned: &NEED_CPP },

@@ -1,0 +1,156 @@
+//! A locked directory of the operating system, and its files.
+
+use std::fs::{self, File, TryLockError};
+use std::io::{self, IoSlice, Write};
+use std::path::{self, Path, PathBuf};
+
+use crate::format::{LOCK, Refusal};
+use crate::volume::{Volume, VolumeFile};
+
+/// A log's directory. Dropping it releases the lock.
+#[derive(Debug)]
+pub struct Directory {
+    lock: File,
+    path: PathBuf,
+    reconcile: Reconcile,
+}
+
+/// `reconcile` of `blockraft-page-cache` for a whole file. That crate is on the same layer, so the engines pass it in.
+pub type Reconcile = fn(&File) -> io::Result<()>;
+
+impl Directory {
+    /// Creates the directory if it is missing, and locks it without waiting.
+    pub fn lock(path: &Path, reconcile: Reconcile) -> Result<Self, Refusal> {
+        fs::create_dir_all(path)?;
+        let lock = if cfg!(windows) { File::create(path.join(LOCK))? } else { File::open(path)? };
+        lock.try_lock().map_err(|error| match error {
+            TryLockError::WouldBlock => Refusal::Locked,
+            TryLockError::Error(error) => error.into(),
+        })?;
+        let directory = Self { lock, path: path::absolute(path)?, reconcile };
+        // At every start, since the process that created the directory may have been killed before this sync.
+        sync_directory(&path.join(".."))?;
+        Ok(directory)
+    }
+}
+
+impl Drop for Directory {
+    fn drop(&mut self) {
+        // A child process that is just starting holds a copy of the file, and would keep the lock.
+        let _ = self.lock.unlock();
+    }
+}
+
+impl Volume for Directory {
+    fn names(&self) -> io::Result<Vec<String>> {
+        names(&self.path)
+    }
+
+    fn open(&self, name: &str) -> io::Result<Box<dyn VolumeFile>> {
+        let file = File::options().read(true).write(true).open(self.path.join(name))?;
+        Ok(Box::new(OpenFile { file, reconcile: self.reconcile }))
+    }
+
+    fn create(&self, name: &str, content: &[u8]) -> io::Result<()> {
+        let mut file = File::create(self.path.join(name))?;
+        file.write_all(content)?;
+        file.sync_all()
+    }
+
+    fn rename(&self, from: &str, to: &str) -> io::Result<()> {
+        fs::rename(self.path.join(from), self.path.join(to))
+    }
+
+    fn remove(&self, name: &str) -> io::Result<()> {
+        fs::remove_file(self.path.join(name))
+    }
+
+    fn sync(&self) -> io::Result<()> {
+        sync_directory(&self.path)
+    }
+}
+
+pub(crate) fn names(path: &Path) -> io::Result<Vec<String>> {
+    fs::read_dir(path)?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect()
+}
+
+/// On Windows, the standard library can't open a directory, so this does nothing.
+pub(crate) fn sync_directory(path: &Path) -> io::Result<()> {
+    if cfg!(windows) { Ok(()) } else { File::open(path)?.sync_all() }
+}
+
+#[derive(Debug)]
+struct OpenFile {
+    file: File,
+    reconcile: Reconcile,
+}
+
+impl VolumeFile for OpenFile {
+    fn length(&self) -> io::Result<u64> {
+        Ok(self.file.metadata()?.len())
+    }
+
+    #[cfg(unix)]
+    fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
+        std::os::unix::fs::FileExt::read_exact_at(&self.file, buffer, offset)
+    }
+
+    #[cfg(windows)]
+    fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
+        let mut done = 0;
+        while done < buffer.len() {
+            match std::os::windows::fs::FileExt::seek_read(&self.file, &mut buffer[done..], offset + done as u64)? {
+                0 => return Err(io::ErrorKind::UnexpectedEof.into()),
+                bytes => done += bytes,
+            }
+        }
+        Ok(())
+    }
+
+    #[cfg(unix)]
+    fn write_at(&self, mut parts: &mut [IoSlice<'_>], offset: u64) -> io::Result<()> {
+        if let [part] = parts {
+            return std::os::unix::fs::FileExt::write_all_at(&self.file, part, offset);
+        }
+        // Readers don't use the cursor.
+        let mut file = &self.file;
+        io::Seek::seek(&mut file, io::SeekFrom::Start(offset))?;
+        IoSlice::advance_slices(&mut parts, 0);
+        while !parts.is_empty() {
+            match file.write_vectored(parts) {
+                Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
+                Ok(bytes) => IoSlice::advance_slices(&mut parts, bytes),
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
+    }
+
+    /// Readers move the cursor on Windows, so each write names its offset.
+    #[cfg(windows)]
+    fn write_at(&self, mut parts: &mut [IoSlice<'_>], mut offset: u64) -> io::Result<()> {
+        IoSlice::advance_slices(&mut parts, 0);
+        while let Some(part) = parts.first() {
+            let bytes = std::os::windows::fs::FileExt::seek_write(&self.file, part, offset)?;
+            if bytes == 0 {
+                return Err(io::ErrorKind::WriteZero.into());
+            }
+            offset += bytes as u64;
+            IoSlice::advance_slices(&mut parts, bytes);
+        }
+        Ok(())
+    }
+
+    fn truncate(&self, length: u64) -> io::Result<()> {
+        self.file.set_len(length)
+    }
+
+    fn sync(&self) -> io::Result<()> {
+        self.file.sync_data()
+    }
+
+    fn reconcile(&self) -> io::Result<()> {
+        (self.reconcile)(&self.file)
+    }
+}

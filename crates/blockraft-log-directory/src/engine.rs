@@ -1,0 +1,47 @@
+//! The log engines, and the names of their files.
+
+/// An engine that keeps its log in a [`Directory`](crate::Directory).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(clippy::exhaustive_enums, reason = "only our own crates of the same version use it")]
+pub enum Engine {
+    /// `blockraft-log-file`.
+    File,
+    /// `blockraft-log-redb`.
+    Redb,
+}
+
+impl Engine {
+    /// The name of redb's database.
+    pub const REDB_DATABASE: &str = "log.redb";
+    /// The end of the name of each segment of a file log.
+    pub const SEGMENT_SUFFIX: &str = ".segment";
+
+    /// The text of the version record, up to the version.
+    pub(crate) const fn prefix(self) -> &'static str {
+        match self {
+            Self::File => "blockraft-log-file ",
+            Self::Redb => "blockraft-log-redb ",
+        }
+    }
+
+    pub(crate) const fn watermark(self) -> &'static str {
+        match self {
+            Self::File => "log.watermark",
+            Self::Redb => "watermark",
+        }
+    }
+
+    pub(crate) fn owns(self, name: &str) -> bool {
+        name == self.watermark()
+            || match self {
+                Self::File => name.ends_with(Self::SEGMENT_SUFFIX),
+                Self::Redb => name == Self::REDB_DATABASE,
+            }
+    }
+
+    /// Whether `name` belongs to another engine of this project, including `blockraft-log-rocksdb`.
+    pub(crate) fn is_foreign(self, name: &str) -> bool {
+        let is_of_rocksdb = matches!(name, "db" | "LOCK") || name.starts_with("watermark-");
+        is_of_rocksdb || [Self::File, Self::Redb].into_iter().any(|other| other != self && other.owns(name))
+    }
+}

@@ -1,0 +1,94 @@
+//! The version record, and the creation of a log.
+
+use std::io;
+
+use blockraft_log::Cause;
+
+use crate::engine::Engine;
+use crate::volume::Volume;
+
+/// Returns the log's format version, which is at most `latest`.
+///
+/// In an unused directory, it first creates a log of version 1: `create` makes the engine's files and syncs their content.
+///
+/// The inner error is that of `create`.
+pub fn open_format<E>(
+    volume: &dyn Volume,
+    engine: Engine,
+    latest: u32,
+    create: impl FnOnce() -> Result<(), E>,
+) -> Result<Result<u32, E>, Refusal> {
+    let names = volume.names()?;
+    if !names.iter().any(|name| name == FORMAT) {
+        let was_interrupted = names.iter().any(|name| name == UNFINISHED);
+        let is_leftover = |name: &str| was_interrupted && (name == UNFINISHED || engine.owns(name));
+        if !names.iter().all(|name| name == "lost+found" || name == LOCK || is_leftover(name)) {
+            return Err(Refusal::Foreign);
+        }
+        volume.create(UNFINISHED, record(engine, 1).as_bytes())?;
+        volume.sync()?;
+        if let Err(error) = create() {
+            return Ok(Err(error));
+        }
+        volume.sync()?;
+        volume.rename(UNFINISHED, FORMAT)?;
+    }
+    let file = volume.open(FORMAT)?;
+    let mut bytes = vec![0; file.length()?.min(RECORD_BYTES_MAX) as usize];
+    file.read_at(&mut bytes, 0)?;
+    let found = version(engine, &bytes).ok_or(Refusal::Foreign)?;
+    if latest < found {
+        return Err(Refusal::Newer { found });
+    }
+    // At every start, since the process that renamed the file may have been killed before this sync.
+    volume.sync()?;
+    Ok(Ok(found))
+}
+
+/// Raises the format version durably. From then on, releases that don't know it refuse the log.
+pub fn raise_format(volume: &dyn Volume, engine: Engine, version: u32) -> io::Result<()> {
+    // Not `UNFINISHED`: beside that file, a log that has lost `FORMAT` would be created again.
+    volume.create(RAISED, record(engine, version).as_bytes())?;
+    volume.rename(RAISED, FORMAT)?;
+    volume.sync()
+}
+
+/// Why a directory wasn't opened. Each engine has its own public error, which says what to do.
+#[derive(Debug)]
+#[expect(clippy::exhaustive_enums, reason = "only our own crates of the same version use it")]
+pub enum Refusal {
+    /// The log is open already.
+    Locked,
+    /// The directory holds something else, or its version record is lost or damaged.
+    Foreign,
+    /// A later release wrote the log.
+    Newer {
+        /// The log's format version.
+        found: u32,
+    },
+    /// The log is corrupt, or has lost acknowledged writes.
+    Damaged(Cause),
+    /// The file system refused.
+    Io(io::Error),
+}
+
+impl From<io::Error> for Refusal {
+    fn from(error: io::Error) -> Self {
+        Self::Io(error)
+    }
+}
+
+fn record(engine: Engine, version: u32) -> String {
+    format!("{}{version}\n", engine.prefix())
+}
+
+/// The version in a record, if it is one of `engine`.
+pub(crate) fn version(engine: Engine, record: &[u8]) -> Option<u32> {
+    str::from_utf8(record).ok()?.trim_end().strip_prefix(engine.prefix())?.parse().ok().filter(|version| *version != 0)
+}
+
+pub(crate) const FORMAT: &str = "FORMAT";
+pub(crate) const LOCK: &str = "log.lock";
+const UNFINISHED: &str = "FORMAT.new";
+const RAISED: &str = "FORMAT.next";
+const RECORD_BYTES_MAX: u64 = 4096;

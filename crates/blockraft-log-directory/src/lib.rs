@@ -1,0 +1,36 @@
+//! What the log engines share: a directory's lock, version record and watermark, and the migration between engines.
+//!
+//! This crate has no stable API. Use `blockraft-log-file` or `blockraft-log-redb`, whose tests also cover it.
+//!
+//! # Dependencies
+//!
+//! Layer 2, built on `blockraft-log`.
+//!
+//! # Files
+//!
+//! ```text
+//! FORMAT      engine and version; named FORMAT.new until the other files are durable
+//! FORMAT.next replaces FORMAT when the version is raised; ignored if a crash leaves it behind
+//! migration/  the new log while a migration copies it
+//! log.lock    on Windows, which can't lock the directory itself
+//! ```
+//!
+//! A RocksDB log also has a `FORMAT` file, so each engine refuses the others' directories. No two engines share the
+//! name of any other file.
+
+mod directory;
+mod engine;
+mod format;
+mod migration;
+mod volume;
+mod watermark;
+
+#[doc(hidden)]
+pub use crate::{
+    directory::{Directory, Reconcile},
+    engine::Engine,
+    format::{Refusal, open_format, raise_format},
+    migration::open_or_migrate,
+    volume::{Volume, VolumeFile},
+    watermark::{Urgency, Watermark},
+};

@@ -1,0 +1,79 @@
+//! The number of acknowledged writes, kept outside the log.
+
+use std::io::{self, IoSlice};
+
+use blockraft_types::BodyDigest;
+
+use crate::engine::Engine;
+use crate::format::Refusal;
+use crate::volume::{Volume, VolumeFile};
+
+/// A lower limit for the number of writes in a log. Without it, a damaged last write would look like a torn one.
+///
+/// The file holds the number (8 bytes, little-endian) and its digest, within one sector.
+#[derive(Debug)]
+pub struct Watermark {
+    file: Box<dyn VolumeFile>,
+    writes: u64,
+}
+
+impl Watermark {
+    /// Creates the watermark of a new log.
+    pub fn create(volume: &dyn Volume, engine: Engine) -> io::Result<()> {
+        volume.create(engine.watermark(), &encode(0))
+    }
+
+    /// Reads the watermark. Call [`confirm`](Self::confirm) before changing the log.
+    pub fn open(volume: &dyn Volume, engine: Engine) -> Result<Self, Refusal> {
+        let refusal = |error: io::Error| match error.kind() {
+            io::ErrorKind::NotFound | io::ErrorKind::UnexpectedEof => {
+                Refusal::Damaged("the watermark is missing or too short".into())
+            }
+            _ => error.into(),
+        };
+        let file = volume.open(engine.watermark()).map_err(refusal)?;
+        let mut bytes = encode(0);
+        file.read_at(&mut bytes, 0).map_err(refusal)?;
+        let writes = bytes.first_chunk().copied().map(u64::from_le_bytes).filter(|writes| encode(*writes) == bytes);
+        Ok(Self { file, writes: writes.ok_or_else(|| Refusal::Damaged("the watermark is corrupt".into()))? })
+    }
+
+    /// Refuses a log that has fewer writes than were acknowledged. All `found` writes must be durable.
+    pub fn confirm(&mut self, found: u64) -> Result<(), Refusal> {
+        if found < self.writes {
+            let loss = format!("{} transactions were acknowledged, but only {found} are left", self.writes);
+            return Err(Refusal::Damaged(loss.into()));
+        }
+        // The member will rely on all that it finds, acknowledged or not.
+        self.raise(found, Urgency::Now)?;
+        Ok(())
+    }
+
+    /// Records that the log holds `writes` durable writes. Call it before each receipt. Returns the number of syncs.
+    pub fn raise(&mut self, writes: u64, urgency: Urgency) -> io::Result<u64> {
+        self.file.write_at(&mut [IoSlice::new(&encode(writes))], 0)?;
+        self.writes = writes;
+        if urgency == Urgency::MayLag && !writes.is_multiple_of(LAG_MAX) {
+            return Ok(0);
+        }
+        self.file.sync().map(|()| 1)
+    }
+}
+
+/// When a raised watermark must be durable.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(clippy::exhaustive_enums, reason = "only our own crates of the same version use it")]
+pub enum Urgency {
+    /// Before the receipt. This is needed for each new group, term or vote.
+    Now,
+    /// Within 32 writes.
+    MayLag,
+}
+
+fn encode(writes: u64) -> Vec<u8> {
+    let number = writes.to_le_bytes();
+    [number.as_slice(), BodyDigest::of(&number).as_bytes()].concat()
+}
+
+/// The watermark is synced at least once in so many writes.
+const LAG_MAX: u64 = 32;

@@ -1,0 +1,112 @@
+//! Writes frames to the last segment, and starts new segments.
+
+use std::hash::{BuildHasher, RandomState};
+use std::io::{self, IoSlice};
+use std::sync::Arc;
+
+use blockraft_log::WriteTotals;
+use blockraft_log_directory::{Urgency, Watermark};
+
+use crate::frame::{Change, Frame, Salt};
+use crate::reader::Reader;
+use crate::segment::{Segment, SegmentName};
+
+/// The end of the log. It must not be used after an error.
+#[derive(Debug)]
+pub(crate) struct Appender {
+    /// `None` until the first frame of a new log.
+    tail: Option<Tail>,
+    frames: u64,
+    /// The first frame of the oldest segment that the log needs. Each frame records it.
+    pub(crate) oldest: u64,
+    /// The length of the frames since the last large one. It limits the zeros, which a large frame would waste.
+    small_bytes: u64,
+    watermark: Watermark,
+    tuning: Tuning,
+    pub(crate) totals: WriteTotals,
+}
+
+impl Appender {
+    /// Continues after the last of `frames` intact frames, and cuts off the bytes after it.
+    pub(crate) fn resume(reader: &Reader, frames: u64, watermark: Watermark, tuning: Tuning) -> io::Result<Self> {
+        let index = reader.index.read();
+        let oldest = index.segments.keys().next().copied().unwrap_or(1);
+        let last = index.segments.values().next_back();
+        let tail = last.map(|last| Tail { segment: Arc::clone(&last.segment), end: last.bytes, length: last.bytes });
+        drop(index);
+        if let Some(Tail { segment, end, .. }) = &tail {
+            // Otherwise the sectors of a torn frame could mix with those of the next frame, which gets the same number.
+            segment.file.truncate(*end)?;
+            segment.file.sync()?;
+        }
+        Ok(Self { tail, frames, oldest, small_bytes: 0, watermark, tuning, totals: WriteTotals::default() })
+    }
+
+    /// Makes `changes` durable in one frame, and then visible to readers.
+    pub(crate) fn append(&mut self, reader: &Reader, changes: &[Change<'_>], mut urgency: Urgency) -> io::Result<()> {
+        self.frames += 1;
+        let tail = match &mut self.tail {
+            Some(tail) if tail.end < self.tuning.segment_bytes => tail,
+            full => {
+                let name = SegmentName { first: self.frames, salt: (self.tuning.salt)(self.frames) };
+                let segment = Arc::new(Segment::create(&*reader.volume, name)?);
+                self.totals.syncs += 2;
+                reader.index.write().add_segment(Arc::clone(&segment));
+                full.insert(Tail { segment, end: 0, length: 0 })
+            }
+        };
+        if tail.end == 0 {
+            // Only the watermark can show that the last segment is missing.
+            urgency = Urgency::Now;
+        }
+        let frame = Frame::encode(tail.segment.name.salt, self.frames, self.oldest, changes);
+        let mut parts = frame.parts();
+        let bytes: u64 = parts.iter().map(|part| part.len() as u64).sum();
+        let end = tail.end + bytes;
+        self.small_bytes = if bytes <= SMALL_FRAME_BYTES { self.small_bytes + bytes } else { 0 };
+        let mut zeros = 0;
+        if tail.length < end {
+            zeros = self.tuning.segment_bytes.saturating_sub(end).min(self.small_bytes).min(ZERO_BYTES_MAX);
+            let starts = (0..zeros as usize).step_by(ZEROS.len());
+            parts.extend(starts.map(|start| IoSlice::new(&ZEROS[..ZEROS.len().min(zeros as usize - start)])));
+        }
+        tail.segment.file.write_at(&mut parts, tail.end)?;
+        tail.segment.file.sync()?;
+        self.totals.bytes_written += bytes + zeros;
+        self.totals.syncs += 1 + self.watermark.raise(self.frames, urgency)?;
+        reader.index.write().apply(tail.segment.name.first, tail.end + frame.entries_offset(), &frame.table);
+        tail.end = end;
+        tail.length = tail.length.max(end + zeros);
+        Ok(())
+    }
+}
+
+/// What tests change.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Tuning {
+    /// A segment that holds this many bytes takes no more frames.
+    pub(crate) segment_bytes: u64,
+    /// Chooses the salt of the segment with this first frame.
+    pub(crate) salt: fn(u64) -> Salt,
+}
+
+impl Default for Tuning {
+    fn default() -> Self {
+        Self { segment_bytes: 64 << 20, salt: |first| Salt(RandomState::new().hash_one(first)) }
+    }
+}
+
+/// The last segment.
+#[derive(Debug)]
+struct Tail {
+    segment: Arc<Segment>,
+    /// The end of the last frame.
+    end: u64,
+    /// The length of the file, which has zeros after `end`.
+    length: u64,
+}
+
+/// For a larger frame, writing its space twice costs as much as the metadata update.
+const SMALL_FRAME_BYTES: u64 = 128 << 10;
+const ZERO_BYTES_MAX: u64 = 1 << 20;
+static ZEROS: [u8; 64 << 10] = [0; _];

@@ -1,0 +1,49 @@
+//! Why a log wasn't opened.
+
+use std::io;
+
+use blockraft_log::Cause;
+use blockraft_log_directory::Refusal;
+use thiserror::Error;
+
+/// Why a log wasn't opened.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum OpenError {
+    /// The log is open already.
+    #[error("another process is using the log: give each member its own directory")]
+    Locked,
+    /// The directory holds something else, or its version record is lost or damaged. No file was changed.
+    #[error(
+        "the directory has files, but no version record of a `FileLog`: if another log engine such as `RedbLog` or \
+         `RocksLog` created it, open it with that engine, or migrate it with `FileLog::migrating_from`"
+    )]
+    Foreign,
+    /// A later version of this crate wrote the log. No file was changed.
+    #[error("the log has format {found}: run a later version of the program")]
+    Newer {
+        /// The log's format version.
+        found: u32,
+    },
+    /// The log is corrupt, or has lost acknowledged writes.
+    #[error(
+        "the log is damaged: check the disk, remove this member from its cluster, and add one with a new id and an \
+         empty directory"
+    )]
+    Damaged(#[source] Cause),
+    /// The file system refused.
+    #[error("can't read or write the log")]
+    Io(#[from] io::Error),
+}
+
+impl OpenError {
+    pub(crate) fn refused(refusal: Refusal) -> Self {
+        match refusal {
+            Refusal::Locked => Self::Locked,
+            Refusal::Foreign => Self::Foreign,
+            Refusal::Newer { found } => Self::Newer { found },
+            Refusal::Damaged(cause) => Self::Damaged(cause),
+            Refusal::Io(error) => Self::Io(error),
+        }
+    }
+}

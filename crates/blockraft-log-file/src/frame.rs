@@ -1,0 +1,157 @@
+//! The encoding of a frame: a header, a table, and entries.
+
+use std::io::IoSlice;
+
+use blockraft_log::{Anchor, LogState};
+use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryHead, GroupId, HardState, LogIndex, Position};
+use bytes::Bytes;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+/// A frame that is ready to be written. It borrows the bodies.
+pub(crate) struct Frame<'a> {
+    pub(crate) table: Vec<Row>,
+    /// The header and the table.
+    front: Vec<u8>,
+    /// The sealed heads, one after the other.
+    heads: Vec<u8>,
+    bodies: Vec<&'a [u8]>,
+}
+
+impl<'a> Frame<'a> {
+    pub(crate) fn encode(salt: Salt, number: u64, oldest: u64, changes: &[Change<'a>]) -> Self {
+        let mut table = Vec::with_capacity(changes.len());
+        let mut heads = Vec::new();
+        let mut bodies = Vec::new();
+        for Change { group, state, entries } in changes {
+            let mut sizes = Vec::with_capacity(entries.len());
+            for Entry { head, body } in entries {
+                let head_bytes = salt.seal(head, &mut heads) as u32;
+                sizes.push((head.position.index, Size { head_bytes, body_bytes: head.body_bytes }));
+                bodies.push(body.as_ref());
+            }
+            let anchor = (state.anchor.position, state.anchor.chain);
+            let last = (state.last.position, state.last.chain);
+            table.push(Row { group: *group, record: Record { hard_state: state.hard_state, anchor, last }, sizes });
+        }
+        let mut sealed_table = Vec::new();
+        let table_bytes = salt.seal(&table, &mut sealed_table) as u64;
+        let mut front = Vec::with_capacity(HEADER_BYTES + sealed_table.len());
+        salt.seal(&[salt.0, number, oldest, table_bytes].map(u64::to_le_bytes), &mut front);
+        front.extend_from_slice(&sealed_table);
+        Self { table, front, heads, bodies }
+    }
+
+    /// The offset of the first entry in the frame.
+    pub(crate) const fn entries_offset(&self) -> u64 {
+        self.front.len() as u64
+    }
+
+    pub(crate) fn parts(&self) -> Vec<IoSlice<'_>> {
+        let mut parts = Vec::with_capacity(2 + 2 * self.bodies.len());
+        parts.push(IoSlice::new(&self.front));
+        let mut heads = self.heads.as_slice();
+        for ((_, size), body) in self.table.iter().flat_map(|row| &row.sizes).zip(&self.bodies) {
+            let head = heads.split_off(..size.head_bytes as usize).expect("the table was made from these heads");
+            parts.extend([IoSlice::new(head), IoSlice::new(body)]);
+        }
+        parts
+    }
+}
+
+/// A group's new state, and the entries to write with it.
+pub(crate) struct Change<'a> {
+    pub(crate) group: GroupId,
+    pub(crate) state: LogState,
+    pub(crate) entries: Vec<&'a Entry>,
+}
+
+/// The start of a frame.
+pub(crate) struct Header {
+    pub(crate) number: u64,
+    /// The first frame of the oldest segment that the log needs.
+    pub(crate) oldest: u64,
+    pub(crate) table_bytes: u64,
+}
+
+impl Header {
+    pub(crate) fn decode(salt: Salt, bytes: &[u8]) -> Option<Self> {
+        // Recovery tries every offset, so reject most of them without a digest.
+        bytes.starts_with(&salt.0.to_le_bytes()).then_some(())?;
+        let [_, number, oldest, table_bytes] = salt.unseal::<[[u8; 8]; 4]>(bytes)?.map(u64::from_le_bytes);
+        Some(Self { number, oldest, table_bytes })
+    }
+}
+
+/// What a frame's table says about one group.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Row {
+    pub(crate) group: GroupId,
+    pub(crate) record: Record,
+    /// The group's entries in the frame, in their order there.
+    pub(crate) sizes: Vec<(LogIndex, Size)>,
+}
+
+/// The state of a group besides its entries.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct Record {
+    pub(crate) hard_state: HardState,
+    anchor: (Position, ChainDigest),
+    last: (Position, ChainDigest),
+}
+
+impl Record {
+    pub(crate) const fn anchor(&self) -> Anchor {
+        Anchor { position: self.anchor.0, chain: self.anchor.1 }
+    }
+
+    pub(crate) const fn last(&self) -> Anchor {
+        Anchor { position: self.last.0, chain: self.last.1 }
+    }
+}
+
+/// The lengths of a stored entry's parts.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct Size {
+    /// Includes the seal.
+    pub(crate) head_bytes: u32,
+    pub(crate) body_bytes: u32,
+}
+
+impl Size {
+    pub(crate) fn bytes(self) -> u64 {
+        u64::from(self.head_bytes) + u64::from(self.body_bytes)
+    }
+}
+
+/// Verifies the head and the index, but not the body.
+pub(crate) fn decode_entry(salt: Salt, index: LogIndex, size: Size, stored: &Bytes) -> Option<Entry> {
+    let head: EntryHead = salt.unseal(stored.get(..size.head_bytes as usize)?)?;
+    (head.position.index == index).then(|| Entry { head, body: stored.slice(size.head_bytes as usize..) })
+}
+
+/// The random number that all checksums of a segment include.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Salt(pub(crate) u64);
+
+impl Salt {
+    /// Appends `value` and its seal to `out`, and returns their length.
+    pub(crate) fn seal(self, value: &impl Serialize, out: &mut Vec<u8>) -> usize {
+        let start = out.len();
+        *out = postcard::to_extend(value, std::mem::take(out)).expect("a vector never fills up");
+        let digest = self.digest(&out[start..]);
+        out.extend_from_slice(digest.as_bytes());
+        out.len() - start
+    }
+
+    pub(crate) fn unseal<T: DeserializeOwned>(self, sealed: &[u8]) -> Option<T> {
+        let (bytes, seal) = sealed.split_last_chunk()?;
+        (self.digest(bytes).as_bytes() == seal).then(|| postcard::from_bytes(bytes).ok())?
+    }
+
+    pub(crate) fn digest(self, bytes: &[u8]) -> BodyDigest {
+        BodyDigest::of(&[&self.0.to_le_bytes(), bytes].concat())
+    }
+}
+
+pub(crate) const HEADER_BYTES: usize = 48;

@@ -1,0 +1,86 @@
+//! The location of every entry. The writer and recovery update it in the same way, frame by frame.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use blockraft_types::{GroupId, LogIndex};
+
+use crate::frame::{Record, Row, Size};
+use crate::segment::Segment;
+
+/// The groups and segments of a log.
+#[derive(Debug, Default)]
+pub(crate) struct Index {
+    pub(crate) groups: BTreeMap<GroupId, Group>,
+    /// By first frame. Includes the segment of every slot.
+    pub(crate) segments: BTreeMap<u64, Usage>,
+}
+
+impl Index {
+    pub(crate) fn add_segment(&mut self, segment: Arc<Segment>) {
+        self.segments.insert(segment.name.first, Usage { segment, bytes: 0, live_bytes: 0 });
+    }
+
+    /// Applies a frame of `segment`, whose first entry is at `offset`.
+    pub(crate) fn apply(&mut self, segment: u64, mut offset: u64, table: &[Row]) {
+        let start = offset;
+        let mut dropped = Vec::new();
+        for Row { group, record, sizes } in table {
+            let group = self.groups.entry(*group).or_insert_with(|| Group { record: *record, slots: BTreeMap::new() });
+            group.record = *record;
+            for (index, size) in sizes {
+                dropped.extend(group.slots.insert(*index, Slot { segment, offset, size: *size }));
+                offset += size.bytes();
+            }
+            while let Some(slot) = group.slots.first_entry().filter(|at| *at.key() <= record.anchor().position.index) {
+                dropped.push(slot.remove());
+            }
+            while let Some(slot) = group.slots.last_entry().filter(|at| record.last().position.index < *at.key()) {
+                dropped.push(slot.remove());
+            }
+        }
+        self.segments.entry(segment).and_modify(|usage| {
+            usage.bytes = offset;
+            usage.live_bytes += offset - start;
+        });
+        for slot in dropped {
+            self.segments.entry(slot.segment).and_modify(|usage| usage.live_bytes -= slot.size.bytes());
+        }
+    }
+
+    /// Forgets the segments before `oldest`, and returns them.
+    pub(crate) fn take_segments_before(&mut self, oldest: u64) -> Vec<Arc<Segment>> {
+        self.segments.extract_if(..oldest, |_, _| true).map(|(_, usage)| usage.segment).collect()
+    }
+}
+
+/// One group's part of the index.
+#[derive(Debug)]
+pub(crate) struct Group {
+    pub(crate) record: Record,
+    pub(crate) slots: BTreeMap<LogIndex, Slot>,
+}
+
+/// The location of an entry.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Slot {
+    pub(crate) segment: u64,
+    pub(crate) offset: u64,
+    pub(crate) size: Size,
+}
+
+impl Slot {
+    pub(crate) fn end(self) -> u64 {
+        self.offset + self.size.bytes()
+    }
+}
+
+/// A segment, and how much of it is in use.
+#[derive(Debug)]
+pub(crate) struct Usage {
+    pub(crate) segment: Arc<Segment>,
+    /// The length of all frames.
+    pub(crate) bytes: u64,
+    /// The length of the entries that have a slot.
+    pub(crate) live_bytes: u64,
+}

@@ -1,0 +1,79 @@
+//! A durable Raft log in append-only files, in pure Rust.
+//!
+//! # Dependencies
+//!
+//! Layer 3. It implements the traits of `blockraft-log`. Pass [`FileLog::opener`] to a `RaftNode`, or
+//! [`FileLog::migrating_from`] if the member has used another engine so far.
+//!
+//! # Example
+//!
+//! ```
+//! use blockraft_log::LogStore;
+//! use blockraft_log_file::{FileLog, OpenError};
+//!
+//! let directory = tempfile::tempdir()?;
+//! let log = FileLog::open(directory.path())?;
+//! assert!(log.groups().is_empty());
+//! assert!(matches!(FileLog::open(directory.path()), Err(OpenError::Locked)));
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+//!
+//! # Guarantees
+//!
+//! 1. A receipt means that the batch is on disk. All batches of a call form one *frame*, which takes one vectored write
+//!    and one sync. Only a torn last frame is ever discarded.
+//! 2. A failed write or sync is fatal, also on a full disk. The store and its readers then return `Poisoned`. Opening
+//!    again is safe, and creates no file: on Linux, it first writes the cached pages that the disk lacks (see
+//!    `blockraft-page-cache`).
+//! 3. Corruption is reported. Opening verifies everything that the log still needs, and each later read is verified
+//!    again. A damaged log is left unchanged.
+//! 4. Lost frames and segments are detected. A frame was acknowledged if another frame or segment follows it, or if
+//!    the *watermark* file counts it.
+//!
+//! The watermark is written before each receipt. It takes a second sync for each new term, vote or segment, and for every
+//! 32nd frame. After a power failure (but not a process crash) it may therefore lag, as in the other engines. If the disk
+//! also destroys the end of the log within that window, the loss goes undetected.
+//!
+//! # Limits
+//!
+//! - A segment is closed once it holds 64 MiB, and keeps one file descriptor. Memory holds the location of each entry,
+//!   and no bodies. Opening reads all entries, and on Linux the last segment two more times.
+//! - Compaction deletes whole segments, oldest first. If a few entries, such as those of an idle group, keep several
+//!   segments that are three quarters garbage, it first copies them to the end of the log.
+//! - One process per directory. The disk must write a sector of 512 bytes atomically.
+//! - There is no repair: replace the member instead. The members of a group may use different log engines.
+//! - On Windows, directories aren't synced, so new files rely on the file system's journal.
+//!
+//! # Stored format
+//!
+//! The file `FORMAT` holds the version, and `log.watermark` the number of acknowledged frames. In **format 1**, frames
+//! are numbered from 1. A segment is named `FIRST-SALT.segment`, after its first frame and a random number, each in 16
+//! hexadecimal digits. It holds consecutive frames without padding; the bytes after them have no meaning.
+//!
+//! | part of a frame | content |
+//! |---|---|
+//! | header | four little-endian `u64`: the salt, the frame's number, the first frame of the oldest needed segment, and the length of the table with its seal; then a seal |
+//! | table | in postcard encoding, for each changed group: id, term and vote, anchor, last entry, and the index, head length and body length of each entry in the frame; then a seal |
+//! | each entry | its head in postcard encoding, a seal, and the body, whose digest is in the head |
+//!
+//! A seal is the 16-byte XXH3 digest of the salt and the sealed bytes, so neither stale data nor a user's bytes pass for a
+//! frame. An entry replaces an earlier one with the same index, and a table drops all entries outside its range.
+//!
+//! A sync that lengthens a file must also write metadata. So when a small frame reaches the end of the file, zeros are
+//! written after it, and the next frames overwrite them. Large frames are simply appended.
+
+mod appender;
+mod error;
+mod frame;
+mod index;
+mod reader;
+mod reclaim;
+mod recovery;
+mod segment;
+mod store;
+
+pub use error::OpenError;
+pub use store::FileLog;
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,143 @@
+//! The state that the writer shares with all readers, and verified reads.
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use blockraft_log::{ENTRY_OVERHEAD_BYTES, LogReader, ReadError};
+use blockraft_log_directory::Volume;
+use blockraft_types::{Entry, GroupId, LogIndex};
+use bytes::Bytes;
+use parking_lot::RwLock;
+
+use crate::frame::decode_entry;
+use crate::index::{Index, Slot};
+use crate::segment::Segment;
+
+/// Reads entries. Frames are never overwritten, so a read needs the index only to find them.
+#[derive(Debug)]
+pub(crate) struct Reader {
+    /// Never locked during I/O.
+    pub(crate) index: RwLock<Index>,
+    poisoned: AtomicBool,
+    /// Holds the directory's lock until the last reader is dropped.
+    pub(crate) volume: Arc<dyn Volume>,
+}
+
+impl Reader {
+    pub(crate) const fn new(volume: Arc<dyn Volume>, index: Index) -> Self {
+        Self { index: RwLock::new(index), poisoned: AtomicBool::new(false), volume }
+    }
+
+    pub(crate) fn poison(&self) {
+        self.poisoned.store(true, Ordering::Release);
+    }
+
+    pub(crate) fn is_poisoned(&self) -> bool {
+        self.poisoned.load(Ordering::Acquire)
+    }
+
+    /// Like [`LogReader::entries`], but leaves it to the caller to verify the bodies and the chain.
+    pub(crate) fn entries_with_verified_heads(
+        &self,
+        group: GroupId,
+        first: LogIndex,
+        last: LogIndex,
+        bytes_max: u64,
+    ) -> Result<Vec<Entry>, ReadError> {
+        let mut entries = Vec::new();
+        for Run { segment, start, end, slots } in self.locate(group, first, last, bytes_max)? {
+            let bytes = Bytes::from(segment.read(start, end - start).map_err(|error| match segment.file.length() {
+                Ok(length) if error.kind() == io::ErrorKind::UnexpectedEof => {
+                    let complete = slots.partition_point(|slot| slot.end() <= length);
+                    damaged(group, first.plus((entries.len() + complete) as u64))
+                }
+                _ => ReadError::Failed { group, source: error.into() },
+            })?);
+            for slot in slots {
+                let index = first.plus(entries.len() as u64);
+                let stored = bytes.slice((slot.offset - start) as usize..(slot.end() - start) as usize);
+                let entry = decode_entry(segment.name.salt, index, slot.size, &stored);
+                entries.push(entry.ok_or_else(|| damaged(group, index))?);
+            }
+        }
+        Ok(entries)
+    }
+
+    fn locate(&self, group: GroupId, first: LogIndex, last: LogIndex, bytes_max: u64) -> Result<Vec<Run>, ReadError> {
+        let log = self.index.read();
+        let found = log.groups.get(&group).ok_or(ReadError::UnknownGroup { group })?;
+        let anchor = found.record.anchor().position;
+        if first <= anchor.index {
+            return Err(ReadError::Compacted { group, first, anchor });
+        }
+        let mut runs = Vec::<Run>::new();
+        let mut bytes = 0_u64;
+        let mut slots = found.slots.range(first..);
+        for index in (first.0..=last.min(found.record.last().position.index).0).map(LogIndex) {
+            let (_, slot) = slots.next().filter(|(at, _)| **at == index).ok_or_else(|| damaged(group, index))?;
+            bytes = bytes.saturating_add(u64::from(slot.size.body_bytes) + ENTRY_OVERHEAD_BYTES);
+            if bytes_max < bytes && !runs.is_empty() {
+                break;
+            }
+            if let Some(run) = runs.last_mut().filter(|run| run.can_take(*slot)) {
+                run.end = slot.end();
+                run.slots.push(*slot);
+            } else {
+                let segment =
+                    Arc::clone(&log.segments.get(&slot.segment).ok_or_else(|| damaged(group, index))?.segment);
+                runs.push(Run { segment, start: slot.offset, end: slot.end(), slots: vec![*slot] });
+            }
+        }
+        Ok(runs)
+    }
+}
+
+impl LogReader for Reader {
+    fn entries(
+        &self,
+        group: GroupId,
+        first: LogIndex,
+        last: LogIndex,
+        bytes_max: u64,
+    ) -> Result<Vec<Entry>, ReadError> {
+        if self.is_poisoned() {
+            return Err(ReadError::Poisoned);
+        }
+        let entries = self.entries_with_verified_heads(group, first, last, bytes_max)?;
+        // Opening or writing has linked the first head to the chain, and its seal shows that it is unchanged.
+        let mut chain = None;
+        for entry in &entries {
+            if !entry.body_matches_head() || chain.is_some_and(|chain| !entry.head.follows(chain)) {
+                return Err(damaged(group, entry.head.position.index));
+            }
+            chain = Some(entry.head.chain);
+        }
+        Ok(entries)
+    }
+}
+
+/// Neighbouring entries, which take one read and share one buffer.
+struct Run {
+    segment: Arc<Segment>,
+    start: u64,
+    end: u64,
+    slots: Vec<Slot>,
+}
+
+impl Run {
+    fn can_take(&self, slot: Slot) -> bool {
+        slot.segment == self.segment.name.first
+            && (self.end..=self.end + GAP_BYTES_MAX).contains(&slot.offset)
+            && slot.end() - self.start <= RUN_BYTES_MAX
+    }
+}
+
+pub(crate) const fn damaged(group: GroupId, index: LogIndex) -> ReadError {
+    ReadError::Damaged { group, index, what: "it is missing from its segment, or doesn't match its digests" }
+}
+
+/// Enough to skip the header and table of a small frame.
+const GAP_BYTES_MAX: u64 = 256;
+/// An entry that a caller keeps holds its whole buffer in memory.
+const RUN_BYTES_MAX: u64 = 64 << 10;

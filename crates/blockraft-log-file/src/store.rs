@@ -1,0 +1,224 @@
+//! The writer of the log.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Arc;
+
+use blockraft_log::{
+    Admission, Anchor, Batch, Cause, CompactError, CreateGroupError, LoadError, LogReader, LogState, LogStore,
+    PersistError, ReadError, ResetError, WriteTotals,
+};
+use blockraft_log_directory::{Directory, Engine, Urgency, Volume, Watermark, open_format, open_or_migrate};
+use blockraft_page_cache::reconcile;
+use blockraft_types::{Entry, GroupId, HardState, LogIndex, PersistReceipt};
+
+use crate::appender::{Appender, Tuning};
+use crate::error::OpenError;
+use crate::frame::Change;
+use crate::reader::{Reader, damaged};
+use crate::reclaim::{entries_before, next_oldest};
+use crate::recovery::{Replay, load, replay};
+use crate::segment::Segment;
+
+/// A [`LogStore`] in append-only segment files.
+#[derive(Debug)]
+#[doc(alias = "WAL")]
+pub struct FileLog {
+    appender: Appender,
+    groups: BTreeMap<GroupId, LogState>,
+    /// Segments to delete as soon as no read uses them.
+    obsolete: Vec<Arc<Segment>>,
+    /// Last, so that the other files are closed before the lock is released.
+    pub(crate) reader: Arc<Reader>,
+}
+
+impl FileLog {
+    /// [`open`](Self::open) as the function that `on_disk` of a `RaftNode`'s builder takes.
+    pub fn opener() -> impl FnOnce(&Path) -> Result<Self, Cause> + Send + 'static {
+        |path| Ok(Self::open(path)?)
+    }
+
+    /// Like [`opener`](Self::opener), but first migrates a log that `previous` wrote: `RedbLog::opener()` or
+    /// `RocksLog::opener()`.
+    ///
+    /// The member keeps its term, vote and entries, and downloads nothing. The migration needs free space for a second
+    /// copy of the log, and then deletes the old one. After a crash, exactly one of the engines opens the complete log,
+    /// and this function continues. `previous` is called only if the directory holds another engine's log.
+    ///
+    /// To go back, use `RedbLog::migrating_from(FileLog::opener())`. There is no migration to RocksDB.
+    pub fn migrating_from<L: LogStore>(
+        previous: impl FnOnce(&Path) -> Result<L, Cause> + Send + 'static,
+    ) -> impl FnOnce(&Path) -> Result<Self, Cause> + Send + 'static {
+        |path| open_or_migrate(path, Engine::File, |path| Ok(Self::open(path)?), previous)
+    }
+
+    /// Opens and verifies the log in `directory`, or creates one if the directory is missing or empty. Blocks.
+    ///
+    /// A wiped directory gives an empty log, with which an existing member must not vote. `RaftNode` refuses that; other
+    /// callers have to check that the log has their group.
+    ///
+    /// # Errors
+    /// See [`OpenError`].
+    pub fn open(directory: impl AsRef<Path>) -> Result<Self, OpenError> {
+        let directory = Directory::lock(directory.as_ref(), |file| reconcile(file, ..)).map_err(OpenError::refused)?;
+        Self::open_with(Arc::new(directory), Tuning::default())
+    }
+
+    pub(crate) fn open_with(volume: Arc<dyn Volume>, tuning: Tuning) -> Result<Self, OpenError> {
+        let create = || Watermark::create(&*volume, Engine::File);
+        open_format(&*volume, Engine::File, VERSION, create).map_err(OpenError::refused)??;
+        let mut watermark = Watermark::open(&*volume, Engine::File).map_err(OpenError::refused)?;
+        let Replay { index, frames, obsolete } = replay(&*volume)?;
+        let reader = Arc::new(Reader::new(volume, index));
+        let groups = load(&reader).map_err(|error| match error {
+            ReadError::Failed { source, .. } => OpenError::Io(std::io::Error::other(source)),
+            error => OpenError::Damaged(error.into()),
+        })?;
+        watermark.confirm(frames).map_err(OpenError::refused)?;
+        let appender = Appender::resume(&reader, frames, watermark, tuning)?;
+        let mut log = Self { appender, groups, obsolete, reader };
+        log.delete_obsolete()?;
+        Ok(log)
+    }
+
+    /// Writes one frame. An error poisons the store.
+    fn write(&mut self, changes: Vec<Change<'_>>) -> Result<(), Cause> {
+        let old_vote = |group| self.groups.get(group).map(|old| old.hard_state);
+        let has_new_vote = changes.iter().any(|new| old_vote(&new.group) != Some(new.state.hard_state));
+        let urgency = if has_new_vote { Urgency::Now } else { Urgency::MayLag };
+        self.appender.append(&self.reader, &changes, urgency).map_err(|error| self.fail(error))?;
+        self.groups.extend(changes.into_iter().map(|change| (change.group, change.state)));
+        self.delete_obsolete().map_err(|error| self.fail(error))
+    }
+
+    /// Stores a group's state after a compaction or reset, and frees segments. An error poisons the store.
+    fn shrink(&mut self, group: GroupId, state: LogState) -> Result<(), Cause> {
+        self.write(vec![Change { group, state, entries: Vec::new() }])?;
+        let Some(oldest) = next_oldest(&self.reader.index.read()) else { return Ok(()) };
+        let ranges = entries_before(&self.reader.index.read(), oldest);
+        for (group, mut first, last) in ranges {
+            while first <= last {
+                let entries = self.reader.entries(group, first, last, COPY_BYTES).map_err(|error| self.fail(error))?;
+                first = first.plus(entries.len() as u64);
+                let state = self.groups.get(&group).expect("the index has the same groups").clone();
+                self.write(vec![Change { group, state, entries: entries.iter().collect() }])?;
+            }
+        }
+        // The only record of an idle group may be in one of the old segments.
+        let restate =
+            |(group, state): (&GroupId, &LogState)| Change { group: *group, state: state.clone(), entries: vec![] };
+        self.appender.oldest = oldest;
+        self.write(self.groups.iter().map(restate).collect())?;
+        self.obsolete.extend(self.reader.index.write().take_segments_before(oldest));
+        self.delete_obsolete().map_err(|error| self.fail(error))
+    }
+
+    /// Needs no sync: recovery deletes the segments that come back.
+    fn delete_obsolete(&mut self) -> std::io::Result<()> {
+        for segment in std::mem::take(&mut self.obsolete) {
+            // Closes the file first, for Windows.
+            match Arc::try_unwrap(segment).map(|segment| segment.name) {
+                Ok(name) => self.reader.volume.remove(&name.text())?,
+                Err(in_use) => self.obsolete.push(in_use),
+            }
+        }
+        Ok(())
+    }
+
+    fn fail(&self, error: impl Into<Cause>) -> Cause {
+        self.reader.poison();
+        error.into()
+    }
+
+    /// The entry at `index` as an anchor, or the anchor of `state` itself.
+    fn anchor_at(&self, group: GroupId, state: &LogState, index: LogIndex) -> Result<Anchor, ReadError> {
+        if index == state.anchor.position.index {
+            return Ok(state.anchor);
+        }
+        let entry = self.reader.entries(group, index, index, 0)?.pop();
+        let anchor = entry.map(|Entry { head, .. }| Anchor { position: head.position, chain: head.chain });
+        anchor.filter(|anchor| state.term_at(index) == Some(anchor.position.term)).ok_or_else(|| damaged(group, index))
+    }
+
+    /// The change of each group that `batches` make.
+    fn admit<'a>(&self, batches: &'a [Batch]) -> Result<Vec<Change<'a>>, PersistError> {
+        let mut admitted = BTreeMap::new();
+        for batch in batches {
+            let group = batch.group();
+            let state = self.groups.get(&group).ok_or(PersistError::UnknownGroup { group })?;
+            let (admission, entries) = admitted.entry(group).or_insert_with(|| (Admission::new(state.clone()), vec![]));
+            admission
+                .admit(batch, |index| self.anchor_at(group, state, index))
+                .map_err(|error| PersistError::Failed { source: self.fail(error) })?
+                .map_err(|source| PersistError::Misfit { group, source })?;
+            entries.extend(&batch.entries);
+        }
+        let change = |(group, (admission, entries))| Change { group, state: Admission::into_state(admission), entries };
+        Ok(admitted.into_iter().map(change).collect())
+    }
+}
+
+impl LogStore for FileLog {
+    fn groups(&self) -> Vec<GroupId> {
+        self.groups.keys().copied().collect()
+    }
+
+    fn create_group(&mut self, group: GroupId, anchor: Anchor) -> Result<(), CreateGroupError> {
+        if self.load(group).map_err(|_| CreateGroupError::Poisoned)?.is_some() {
+            return Err(CreateGroupError::Exists { group });
+        }
+        self.write(vec![Change { group, state: LogState::empty(HardState::default(), anchor), entries: Vec::new() }])
+            .map_err(|source| CreateGroupError::Failed { group, source })
+    }
+
+    fn load(&self, group: GroupId) -> Result<Option<LogState>, LoadError> {
+        if self.reader.is_poisoned() { Err(LoadError::Poisoned) } else { Ok(self.groups.get(&group).cloned()) }
+    }
+
+    fn persist(&mut self, batches: Vec<Batch>) -> Result<Vec<PersistReceipt>, PersistError> {
+        if self.reader.is_poisoned() {
+            return Err(PersistError::Poisoned);
+        }
+        if !batches.is_empty() {
+            self.write(self.admit(&batches)?).map_err(|source| PersistError::Failed { source })?;
+        }
+        Ok(batches.into_iter().map(|batch| batch.ticket.redeem()).collect())
+    }
+
+    fn compact(&mut self, group: GroupId, through: LogIndex) -> Result<Anchor, CompactError> {
+        let state = self.load(group).map_err(|_| CompactError::Poisoned)?;
+        let mut state = state.ok_or(CompactError::UnknownGroup { group })?;
+        if state.last.position.index < through {
+            return Err(CompactError::BeyondEnd { group, through, last: state.last.position });
+        }
+        if through <= state.anchor.position.index {
+            return Ok(state.anchor);
+        }
+        let anchor = self.anchor_at(group, &state, through).map_err(|error| match error {
+            ReadError::Damaged { group, index, what } => CompactError::Damaged { group, index, what },
+            error => CompactError::Failed { group, source: self.fail(error) },
+        })?;
+        state.compact(anchor);
+        self.shrink(group, state).map_err(|source| CompactError::Failed { group, source })?;
+        Ok(anchor)
+    }
+
+    fn reset(&mut self, group: GroupId, anchor: Anchor) -> Result<(), ResetError> {
+        let state = self.load(group).map_err(|_| ResetError::Poisoned)?;
+        let mut state = state.ok_or(ResetError::UnknownGroup { group })?;
+        state.reset(anchor);
+        self.shrink(group, state).map_err(|source| ResetError::Failed { group, source })
+    }
+
+    fn reader(&self) -> Arc<dyn LogReader> {
+        Arc::<Reader>::clone(&self.reader)
+    }
+
+    fn totals(&self) -> WriteTotals {
+        self.appender.totals
+    }
+}
+
+const VERSION: u32 = 1;
+/// The size of the frames in which entries are copied out of old segments.
+const COPY_BYTES: u64 = 4 << 20;

@@ -1,0 +1,100 @@
+//! The writes, syncs and disk space that the log takes.
+
+use std::sync::Arc;
+
+use blockraft_log::LogStore;
+use blockraft_types::{LogIndex, Term};
+
+use super::disk::{Call, Disk};
+use super::history::{BIRTH, BUSY, IDLE, append, batch, content};
+use crate::store::FileLog;
+
+#[test]
+fn a_call_takes_one_write_and_one_sync_of_a_segment_and_copies_no_body() {
+    let (disk, mut log) = two_groups(1 << 30);
+    let batches = vec![batch(BUSY, BIRTH, Term(1), 100_000), batch(IDLE, BIRTH, Term(1), 100)];
+    let body = batches[0].entries[2].body.as_ptr().addr();
+    let syncs = log.totals().syncs;
+    log.persist(batches).unwrap();
+    assert!(matches!(&disk.state().calls[..], [Call::Write(parts), Call::Sync { .. }] if parts.contains(&body)));
+    assert_eq!(log.totals().syncs - syncs, 1);
+}
+
+#[test]
+fn few_syncs_of_small_frames_change_the_length_of_the_file() {
+    let (disk, mut log) = two_groups(1 << 30);
+    let syncs = log.totals().syncs;
+    (0..320).for_each(|_| append(&mut log, BUSY, 4096).unwrap());
+    assert_eq!(log.totals().syncs - syncs, 320 + 10, "the watermark takes a sync for every 32nd frame");
+    let growths = disk.state().calls.iter().filter(|call| **call == Call::Sync { changes_length: true }).count();
+    assert!(growths <= 12, "{growths}");
+}
+
+#[test]
+fn large_entries_are_written_once_even_between_small_ones() {
+    let (_disk, mut log) = two_groups(1 << 30);
+    for _ in 0..10 {
+        append(&mut log, BUSY, 256 << 10).unwrap();
+        append(&mut log, BUSY, 10).unwrap();
+    }
+    assert!(log.totals().bytes_written < 10 * (260 << 10), "{:?}", log.totals());
+}
+
+#[test]
+fn an_idle_group_keeps_its_entries_but_not_the_segments_of_a_busy_one() {
+    let (disk, mut log) = two_groups(SEGMENT_BYTES);
+    append(&mut log, IDLE, 500).unwrap();
+    let idle = content(&log).pop();
+    for _ in 0..200 {
+        append_and_compact(&mut log, 3);
+        assert!(segments(&disk) <= 4);
+    }
+    assert_eq!(content(&disk.open_log(SEGMENT_BYTES).unwrap()).pop(), idle);
+}
+
+#[test]
+fn compacting_a_single_busy_group_copies_no_entry() {
+    let (disk, mut log) = two_groups(SEGMENT_BYTES);
+    for _ in 0..200 {
+        disk.state().calls.clear();
+        append_and_compact(&mut log, 90);
+        // A frame without entries has two parts at most.
+        let has_entries = |call: &&Call| matches!(call, Call::Write(parts) if 2 < parts.len());
+        assert_eq!(disk.state().calls.iter().filter(has_entries).count(), 1);
+        assert!(segments(&disk) <= 8);
+    }
+}
+
+#[test]
+fn a_reset_deletes_each_old_segment_once_no_read_uses_it() {
+    let (disk, mut log) = two_groups(SEGMENT_BYTES);
+    (0..22).for_each(|_| append(&mut log, BUSY, 2000).unwrap());
+    assert_eq!(segments(&disk), 5);
+    let in_use = Arc::clone(&log.reader.index.read().segments[&1].segment);
+    log.reset(BUSY, BIRTH).unwrap();
+    assert_eq!(segments(&disk), 2);
+    drop(in_use);
+    append(&mut log, BUSY, 0).unwrap();
+    assert_eq!(segments(&disk), 1);
+}
+
+fn two_groups(segment_bytes: u64) -> (Disk, FileLog) {
+    let disk = Disk::new(0);
+    let mut log = disk.open_log(segment_bytes).unwrap();
+    log.create_group(BUSY, BIRTH).unwrap();
+    log.create_group(IDLE, BIRTH).unwrap();
+    disk.state().calls.clear();
+    (disk, log)
+}
+
+fn append_and_compact(log: &mut FileLog, kept: u64) {
+    append(log, BUSY, 1500).unwrap();
+    let last = log.load(BUSY).unwrap().unwrap().last.position.index;
+    log.compact(BUSY, LogIndex(last.0.saturating_sub(kept))).unwrap();
+}
+
+fn segments(disk: &Disk) -> usize {
+    disk.files().keys().filter(|name| name.ends_with(".segment")).count()
+}
+
+const SEGMENT_BYTES: u64 = 10_000;
