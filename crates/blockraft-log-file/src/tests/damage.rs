@@ -4,7 +4,7 @@ use std::io::IoSlice;
 
 use blockraft_log::{CompactError, LogStore, ReadError};
 use blockraft_log_directory::Volume;
-use blockraft_types::{BodyDigest, Entry, EntryHead, EntryKind, LogIndex, Term};
+use blockraft_types::{BodyDigest, Entry, EntryHead, EntryKind, HardState, LogIndex, Term};
 
 use super::disk::{Disk, Files};
 use super::history::{BIRTH, BUSY, append, batch, content};
@@ -77,7 +77,7 @@ fn a_new_segment_or_vote_is_in_the_watermark_after_a_power_cut() {
         log.persist(vec![vote]).unwrap();
         if seed % 2 == 0 {
             let mut vote = batch(BUSY, BIRTH, Term(1), 0);
-            vote.hard_state = Some(blockraft_types::HardState { term: Term(1), voted_for: None });
+            vote.hard_state = Some(HardState { term: Term(1), voted_for: None });
             log.persist(vec![vote]).unwrap();
         }
         disk.cut_power();
@@ -106,7 +106,10 @@ fn a_frame_in_the_body_of_a_torn_entry_is_not_taken_for_a_later_frame() {
     let start = torn.iter().zip(&files[&name]).take_while(|(new, old)| new == old).count();
     torn[start] = 0;
     files.insert(name, torn);
-    assert_eq!(content(&Disk::with_files(&files).open_log(1 << 20).unwrap()), before);
+    let disk = Disk::with_files(&files);
+    assert_eq!(content(&disk.open_log(1 << 20).unwrap()), before);
+    disk.cut_power();
+    assert_eq!(disk.files()[&last_segment(&files)].len(), start, "the torn frame is cut off durably");
 }
 
 #[test]

@@ -5,14 +5,14 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use blockraft_log::{Cause, LogStore, MemoryLog, ReadError, suite};
+use blockraft_log::{Cause, LogStore, MemoryDisk, MemoryLog, ReadError, suite};
 use blockraft_log_directory::Directory;
 use blockraft_log_redb::RedbLog;
 use blockraft_types::{LogIndex, Term};
 use tempfile::{TempDir, tempdir};
 
 use super::disk::Files;
-use super::history::{BIRTH, BUSY, Content, append, batch, content, step};
+use super::history::{BIRTH, BUSY, Content, IDLE, append, batch, content, step};
 use crate::appender::Tuning;
 use crate::error::OpenError;
 use crate::store::FileLog;
@@ -166,6 +166,22 @@ fn a_log_that_is_open_or_has_no_version_record_is_not_migrated() {
     FileLog::migrating_from(never)(path).unwrap_err();
     assert!(files(path) == before);
     assert_eq!(FileLog::migrating_from(never)(&path.join("new")).unwrap().groups(), []);
+}
+
+#[test]
+fn a_log_that_has_lost_its_end_is_not_migrated() {
+    let disk = MemoryDisk::new();
+    let mut log = disk.open();
+    (0..3).for_each(|number| step(&mut log, 1, number).unwrap());
+    disk.remember();
+    append(&mut log, IDLE, 10).unwrap();
+    disk.lose_tail();
+    let directory = tempdir().unwrap();
+    fs::write(directory.path().join("FORMAT"), "another engine").unwrap();
+    let error = FileLog::migrating_from(move |_| Ok(disk.open()))(directory.path()).unwrap_err();
+    assert!(error.source().unwrap().to_string().contains("has lost its end"), "{error:?}");
+    assert_eq!(other_names(directory.path()), ["FORMAT"]);
+    assert!(matches!(FileLog::open(&directory), Err(OpenError::Foreign)));
 }
 
 fn never(_: &Path) -> Result<MemoryLog, Cause> {
