@@ -39,7 +39,8 @@
 //! - A segment is closed once it holds 64 MiB, and keeps one file descriptor. Memory holds the location of each entry,
 //!   and no bodies. Opening reads all entries, and on Linux the last segment two more times.
 //! - Compaction deletes whole segments, oldest first. If a few entries, such as those of an idle group, keep several
-//!   segments that are three quarters garbage, it first copies them to the end of the log.
+//!   segments that are three quarters garbage, it first copies them to the end of the log. The call blocks
+//!   until both are done.
 //! - One process per directory. The disk must write a sector of 512 bytes atomically.
 //! - There is no repair: replace the member instead. The members of a group may use different log engines.
 //! - On Windows, directories aren't synced, so new files rely on the file system's journal.
@@ -59,8 +60,16 @@
 //! A seal is the 16-byte XXH3 digest of the salt and the sealed bytes, so neither stale data nor a user's bytes pass for a
 //! frame. An entry replaces an earlier one with the same index, and a table drops all entries outside its range.
 //!
-//! A sync that lengthens a file must also write metadata. So when a small frame reaches the end of the file, zeros are
-//! written after it, and the next frames overwrite them. Large frames are simply appended.
+//! A sync that lengthens a file must also write metadata. So when a frame of up to 128 KiB reaches the end of the file,
+//! zeros are written after it, and the next frames overwrite them. There are as many zeros as the frames since the last
+//! larger one had bytes, up to 1 MiB. Larger frames are simply appended.
+//!
+//! # Why not an existing engine
+//!
+//! - `raft-log` 0.4.6 takes some corruption for the end of its log. With one bit flipped in the length of the 51st of 100
+//!   synced entries, it opened without an error and kept 50. The option that turns this off also refuses a torn write.
+//!   Its files use `std::os::unix` unconditionally, which rules out Windows.
+//! - `raft-engine` 0.4.2 needs a C compiler for LZ4, and 80 packages.
 
 mod appender;
 mod error;
