@@ -15,6 +15,8 @@ impl Engine {
     pub const REDB_DATABASE: &str = "log.redb";
     /// The end of the name of each segment of a file log.
     pub const SEGMENT_SUFFIX: &str = ".segment";
+    /// The file that `blockraft-log-rocksdb` locks.
+    pub(crate) const ROCKSDB_LOCK: &str = "LOCK";
 
     /// The text of the version record, up to the version.
     pub(crate) const fn prefix(self) -> &'static str {
@@ -41,7 +43,7 @@ impl Engine {
 
     /// Whether `name` belongs to another engine of this project, including `blockraft-log-rocksdb`.
     pub(crate) fn is_foreign(self, name: &str) -> bool {
-        let is_of_rocksdb = matches!(name, "db" | "LOCK") || name.starts_with("watermark-");
+        let is_of_rocksdb = matches!(name, "db" | Self::ROCKSDB_LOCK) || name.starts_with("watermark-");
         is_of_rocksdb || [Self::File, Self::Redb].into_iter().any(|other| other != self && other.owns(name))
     }
 }

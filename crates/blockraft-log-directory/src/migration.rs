@@ -4,8 +4,9 @@
 //! the commit point: before it only the old engine opens the directory, and afterwards only the new one. The directory
 //! never looks empty.
 
+use std::fs::{self, File, TryLockError};
+use std::io;
 use std::path::Path;
-use std::{fs, io};
 
 use blockraft_log::{Batch, Cause, LogStore};
 use blockraft_types::{GroupId, PersistNumber, PersistTicket};
@@ -13,7 +14,7 @@ use thiserror::Error;
 
 use crate::directory::{names, sync_directory};
 use crate::engine::Engine;
-use crate::format::{FORMAT, version};
+use crate::format::{FORMAT, LOCK, version};
 
 /// Opens the log at `path` with `open`. If it belongs to another engine, migrates it first, reading it with `open_old`.
 pub fn open_or_migrate<Old: LogStore, New: LogStore>(
@@ -24,14 +25,31 @@ pub fn open_or_migrate<Old: LogStore, New: LogStore>(
 ) -> Result<New, Cause> {
     // Without a version record, `open_old` might create an empty log, which would then replace the real one.
     if if_found(fs::read(path.join(FORMAT)))?.is_some_and(|record| version(engine, &record).is_none()) {
-        // The old log's lock keeps other processes out until the commit point.
         let old = open_old(path).map_err(MigrationError::Open)?;
+        // The old log's lock keeps other processes out until the commit point. Without it, `old` is some other log.
+        if !is_locked(path)? {
+            return Err(MigrationError::OtherLog.into());
+        }
         migrate(&old, path, engine, &open).map_err(MigrationError::Copy)?;
     }
     let log = open(path)?;
     // At every start, since an earlier one may have been killed after the commit point.
     remove_all(path, |name| name == STAGING || engine.is_foreign(name))?;
     Ok(log)
+}
+
+/// Whether one of this project's engines has the directory open.
+fn is_locked(path: &Path) -> io::Result<bool> {
+    let shared = if cfg!(windows) { path.join(LOCK) } else { path.to_owned() };
+    for lock in [shared, path.join(Engine::ROCKSDB_LOCK)] {
+        let Some(file) = if_found(File::open(lock))? else { continue };
+        match file.try_lock_shared() {
+            Ok(()) => file.unlock()?,
+            Err(TryLockError::WouldBlock) => return Ok(true),
+            Err(TryLockError::Error(error)) => return Err(error),
+        }
+    }
+    Ok(false)
 }
 
 fn migrate<New: LogStore>(
@@ -95,6 +113,11 @@ fn if_found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
 enum MigrationError {
     #[error("the log can't be migrated, because the previous engine can't open it")]
     Open(#[source] Cause),
+    #[error(
+        "the log can't be migrated, because the previous engine opened another log: pass the `opener()` of `FileLog`, \
+         `RedbLog` or `RocksLog`, or a function that opens the path that it is given"
+    )]
+    OtherLog,
     #[error("the migration of the log failed and lost nothing: fix the cause, and start again")]
     Copy(#[source] Cause),
     #[error("the log of group {group} has lost its end: keep the previous engine until the member has caught up")]

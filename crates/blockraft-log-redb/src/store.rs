@@ -45,7 +45,8 @@ impl RedbLog {
     ///
     /// The member keeps its term, vote and entries, and downloads nothing. The migration needs free space for a second
     /// copy of the log, and then deletes the old one. After a crash, exactly one of the engines opens the complete log,
-    /// and this function continues. `previous` is called only if the directory holds another engine's log.
+    /// and this function continues. `previous` is called only if the directory holds another engine's log, and
+    /// must open the path that it is given.
     pub fn migrating_from<L: LogStore>(
         previous: impl FnOnce(&Path) -> Result<L, Cause> + Send + 'static,
     ) -> impl FnOnce(&Path) -> Result<Self, Cause> + Send + 'static {

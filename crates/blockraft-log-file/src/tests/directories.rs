@@ -169,6 +169,31 @@ fn a_log_that_is_open_or_has_no_version_record_is_not_migrated() {
 }
 
 #[test]
+fn an_opener_that_opens_another_directory_does_not_replace_the_log() {
+    let (directory, _) = filled(RedbLog::opener());
+    let before = files(directory.path());
+    let elsewhere = tempdir().unwrap();
+    let wrong = elsewhere.path().to_owned();
+    let error = FileLog::migrating_from(|_| Ok(RedbLog::open(wrong)?))(directory.path()).unwrap_err();
+    assert!(error.to_string().contains("the path that it is given"), "{error:?}");
+    assert!(files(directory.path()) == before);
+}
+
+#[test]
+fn a_directory_of_rocksdb_migrates_only_under_its_lock() {
+    let disk = MemoryDisk::new();
+    let mut old = disk.open();
+    (0..16).for_each(|number| step(&mut old, 1, number).unwrap());
+    let original = content(&old);
+    let (directory, lock) = rocksdb_directory();
+    lock.unlock().unwrap();
+    FileLog::migrating_from(|_| Ok(MemoryDisk::new().open()))(directory.path()).unwrap_err();
+    lock.try_lock().unwrap();
+    assert_eq!(content(&FileLog::migrating_from(|_| Ok(old))(directory.path()).unwrap()), original);
+    assert_eq!(other_names(directory.path()), ["FORMAT", "log.watermark"]);
+}
+
+#[test]
 fn a_log_that_has_lost_its_end_is_not_migrated() {
     let disk = MemoryDisk::new();
     let mut log = disk.open();
@@ -176,12 +201,22 @@ fn a_log_that_has_lost_its_end_is_not_migrated() {
     disk.remember();
     append(&mut log, IDLE, 10).unwrap();
     disk.lose_tail();
-    let directory = tempdir().unwrap();
-    fs::write(directory.path().join("FORMAT"), "another engine").unwrap();
+    let (directory, _lock) = rocksdb_directory();
+    let before = other_names(directory.path());
     let error = FileLog::migrating_from(move |_| Ok(disk.open()))(directory.path()).unwrap_err();
     assert!(error.source().unwrap().to_string().contains("has lost its end"), "{error:?}");
-    assert_eq!(other_names(directory.path()), ["FORMAT"]);
+    assert_eq!(other_names(directory.path()), before);
     assert!(matches!(FileLog::open(&directory), Err(OpenError::Foreign)));
+}
+
+/// The names of a RocksDB log, and the lock that its engine would hold.
+fn rocksdb_directory() -> (TempDir, fs::File) {
+    let directory = tempdir().unwrap();
+    let names = ["FORMAT", "LOCK", "watermark-00000007", "db/CURRENT"];
+    put(directory.path(), &names.into_iter().map(|name| (name.into(), vec![1])).collect());
+    let lock = fs::File::options().write(true).open(directory.path().join("LOCK")).unwrap();
+    lock.try_lock().unwrap();
+    (directory, lock)
 }
 
 fn never(_: &Path) -> Result<MemoryLog, Cause> {
