@@ -1,7 +1,7 @@
 //! A locked directory of the operating system, and its files.
 
 use std::fs::{self, File, TryLockError};
-use std::io::{self, IoSlice, Write};
+use std::io::{self, IoSlice, Read, Write};
 use std::path::{self, Path, PathBuf};
 
 use crate::format::{LOCK, Refusal};
@@ -49,6 +49,12 @@ impl Volume for Directory {
     fn open(&self, name: &str) -> io::Result<Box<dyn VolumeFile>> {
         let file = File::options().read(true).write(true).open(self.path.join(name))?;
         Ok(Box::new(OpenFile { file, reconcile: self.reconcile }))
+    }
+
+    fn read(&self, name: &str, bytes_max: u64) -> io::Result<Vec<u8>> {
+        let mut bytes = Vec::new();
+        File::open(self.path.join(name))?.take(bytes_max).read_to_end(&mut bytes)?;
+        Ok(bytes)
     }
 
     fn create(&self, name: &str, content: &[u8]) -> io::Result<()> {

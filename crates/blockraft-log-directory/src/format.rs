@@ -33,10 +33,7 @@ pub fn open_format<E>(
         volume.sync()?;
         volume.rename(UNFINISHED, FORMAT)?;
     }
-    let file = volume.open(FORMAT)?;
-    let mut bytes = vec![0; file.length()?.min(RECORD_BYTES_MAX) as usize];
-    file.read_at(&mut bytes, 0)?;
-    let found = version(engine, &bytes).ok_or(Refusal::Foreign)?;
+    let found = version(engine, &volume.read(FORMAT, RECORD_BYTES_MAX)?).ok_or(Refusal::Foreign)?;
     if latest < found {
         return Err(Refusal::Newer { found });
     }

@@ -11,6 +11,9 @@ pub trait Volume: Debug + Send + Sync {
     /// Opens an existing file for reading and writing.
     fn open(&self, name: &str) -> io::Result<Box<dyn VolumeFile>>;
 
+    /// Reads the first `bytes_max` bytes of a file, or all of a shorter one. Needs no write permission.
+    fn read(&self, name: &str, bytes_max: u64) -> io::Result<Vec<u8>>;
+
     /// Creates or overwrites a file, and syncs its content.
     fn create(&self, name: &str, content: &[u8]) -> io::Result<()>;
 

@@ -162,6 +162,12 @@ impl Volume for Disk {
         Ok(Box::new(File { disk: self.clone(), inode, is_segment: name.ends_with(".segment") }))
     }
 
+    fn read(&self, name: &str, bytes_max: u64) -> io::Result<Vec<u8>> {
+        let state = self.state();
+        let inode = *state.names.get(name).ok_or(io::ErrorKind::NotFound)?;
+        Ok(state.inodes[inode].cached.iter().copied().take(bytes_max as usize).collect())
+    }
+
     fn create(&self, name: &str, content: &[u8]) -> io::Result<()> {
         let mut state = self.state();
         if state.is_full {

@@ -29,6 +29,16 @@ fn a_newer_format_and_a_lost_version_record_are_refused_unchanged() {
 }
 
 #[test]
+fn the_version_record_may_be_read_only() {
+    let directory = copy(GOLDEN);
+    let format = directory.path().join("FORMAT");
+    let mut permissions = fs::metadata(&format).unwrap().permissions();
+    permissions.set_readonly(true);
+    fs::set_permissions(format, permissions).unwrap();
+    assert_eq!(content(&RedbLog::open(&directory).unwrap()).unwrap(), expected(STEPS));
+}
+
+#[test]
 fn a_rocksdb_log_is_refused_unchanged() {
     let directory = copy(concat!(env!("CARGO_MANIFEST_DIR"), "/../blockraft-log-rocksdb/golden/directory.v1"));
     let before = files(directory.path());
