@@ -86,13 +86,15 @@ impl Appender {
 pub(crate) struct Tuning {
     /// A segment that holds this many bytes takes no more frames.
     pub(crate) segment_bytes: u64,
+    /// The size of the frames in which entries are copied out of old segments, and the least that a call may copy.
+    pub(crate) copy_bytes: u64,
     /// Chooses the salt of the segment with this first frame.
     pub(crate) salt: fn(u64) -> Salt,
 }
 
 impl Default for Tuning {
     fn default() -> Self {
-        Self { segment_bytes: 64 << 20, salt: |first| Salt(RandomState::new().hash_one(first)) }
+        Self { segment_bytes: 64 << 20, copy_bytes: 4 << 20, salt: |first| Salt(RandomState::new().hash_one(first)) }
     }
 }
 

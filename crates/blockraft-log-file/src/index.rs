@@ -48,6 +48,11 @@ impl Index {
         }
     }
 
+    /// The length of all entries that have a slot.
+    pub(crate) fn live_bytes(&self) -> u64 {
+        self.segments.values().map(|usage| usage.live_bytes).sum()
+    }
+
     /// Forgets the segments before `oldest`, and returns them.
     pub(crate) fn take_segments_before(&mut self, oldest: u64) -> Vec<Arc<Segment>> {
         self.segments.extract_if(..oldest, |_, _| true).map(|(_, usage)| usage.segment).collect()

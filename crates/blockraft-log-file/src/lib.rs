@@ -38,9 +38,10 @@
 //!
 //! - A segment is closed once it holds 64 MiB, and keeps one file descriptor. Memory holds the location of each entry,
 //!   and no bodies. Opening reads all entries, and on Linux the last segment two more times.
-//! - Compaction deletes whole segments, oldest first. If a few entries, such as those of an idle group, keep several
-//!   segments that are three quarters garbage, it first copies them to the end of the log. The call blocks
-//!   until both are done.
+//! - Compaction frees whole segments, oldest first. Each frame is followed by at most one deletion, so the space of a
+//!   reset or a large compaction comes back over the next writes, or at the next start.
+//! - If a few entries, such as those of an idle group, keep several segments that are three quarters garbage, compactions
+//!   copy them to the end of the log. A call copies up to 4 MiB, or a quarter of what it drops if that is more.
 //! - One process per directory. The disk must write a sector of 512 bytes atomically.
 //! - There is no repair: replace the member instead. The members of a group may use different log engines.
 //! - On Windows, directories aren't synced, so new files rely on the file system's journal.

@@ -26,19 +26,28 @@ pub(crate) fn next_oldest(index: &Index) -> Option<u64> {
     oldest
 }
 
-/// The ranges of entries that are stored before the segment `oldest`, each with its first and last index.
-pub(crate) fn entries_before(index: &Index, oldest: u64) -> Vec<(GroupId, LogIndex, LogIndex)> {
-    let mut ranges = Vec::<(GroupId, LogIndex, LogIndex)>::new();
-    if index.segments.range(..oldest).all(|(_, usage)| usage.live_bytes == 0) {
-        return ranges;
-    }
-    for (id, group) in &index.groups {
-        for (at, _) in group.slots.iter().filter(|(_, slot)| slot.segment < oldest) {
-            match ranges.last_mut() {
-                Some((owner, _, last)) if owner == id && last.next() == *at => *last = *at,
-                _ => ranges.push((*id, *at, *at)),
-            }
+/// The next ranges of entries to copy out of the segments before `oldest`, each with its first and last index.
+///
+/// They hold at most `bytes_max`, or a single larger entry.
+pub(crate) fn entries_before(index: &Index, oldest: u64, bytes_max: u64) -> Vec<(GroupId, LogIndex, LogIndex)> {
+    // Oldest segment first, or successive calls could copy the same entries again and again.
+    let segments = index.segments.range(..oldest).filter(|(_, usage)| usage.live_bytes != 0);
+    let slots = || index.groups.iter().flat_map(|(id, group)| group.slots.iter().map(|(at, slot)| (*id, *at, slot)));
+    let mut chosen = Vec::new();
+    let mut bytes = 0;
+    for (id, at, slot) in segments.flat_map(|(first, _)| slots().filter(|(_, _, slot)| slot.segment == *first)) {
+        bytes += slot.size.bytes();
+        if bytes_max < bytes && !chosen.is_empty() {
+            break;
         }
+        chosen.push((id, at));
     }
-    ranges
+    chosen.sort_unstable();
+    let ranges = chosen.chunk_by(|(id, at), (next_id, next)| id == next_id && at.next() == *next);
+    ranges.filter_map(|range| Some((range.first()?.0, range.first()?.1, range.last()?.1))).collect()
+}
+
+/// The first segment that still holds an entry, or `limit` if that is earlier.
+pub(crate) fn first_in_use(index: &Index, limit: u64) -> u64 {
+    index.segments.range(..limit).find(|(_, usage)| usage.live_bytes != 0).map_or(limit, |(first, _)| *first)
 }

@@ -16,7 +16,7 @@ use crate::appender::{Appender, Tuning};
 use crate::error::OpenError;
 use crate::frame::Change;
 use crate::reader::{Reader, damaged};
-use crate::reclaim::{entries_before, next_oldest};
+use crate::reclaim::{entries_before, first_in_use, next_oldest};
 use crate::recovery::{Replay, load, replay};
 use crate::segment::Segment;
 
@@ -26,8 +26,9 @@ use crate::segment::Segment;
 pub struct FileLog {
     appender: Appender,
     groups: BTreeMap<GroupId, LogState>,
-    /// Segments to delete as soon as no read uses them.
+    /// Segments to delete when no read uses them, oldest first.
     obsolete: Vec<Arc<Segment>>,
+    copy_bytes: u64,
     /// Last, so that the other files are closed before the lock is released.
     pub(crate) reader: Arc<Reader>,
 }
@@ -43,7 +44,8 @@ impl FileLog {
     ///
     /// The member keeps its term, vote and entries, and downloads nothing. The migration needs free space for a second
     /// copy of the log, and then deletes the old one. After a crash, exactly one of the engines opens the complete log,
-    /// and this function continues. `previous` is called only if the directory holds another engine's log.
+    /// and this function continues. `previous` is called only if the directory holds another engine's log, and
+    /// must open the path that it is given.
     ///
     /// To go back, use `RedbLog::migrating_from(FileLog::opener())`. There is no migration to RocksDB.
     pub fn migrating_from<L: LogStore>(
@@ -76,8 +78,8 @@ impl FileLog {
         })?;
         watermark.confirm(frames).map_err(OpenError::refused)?;
         let appender = Appender::resume(&reader, frames, watermark, tuning)?;
-        let mut log = Self { appender, groups, obsolete, reader };
-        log.delete_obsolete()?;
+        let mut log = Self { appender, groups, obsolete, copy_bytes: tuning.copy_bytes, reader };
+        while log.delete_a_segment()? {}
         Ok(log)
     }
 
@@ -88,41 +90,47 @@ impl FileLog {
         let urgency = if has_new_vote { Urgency::Now } else { Urgency::MayLag };
         self.appender.append(&self.reader, &changes, urgency).map_err(|error| self.fail(error))?;
         self.groups.extend(changes.into_iter().map(|change| (change.group, change.state)));
-        self.delete_obsolete().map_err(|error| self.fail(error))
+        self.obsolete.extend(self.reader.index.write().take_segments_before(self.appender.oldest));
+        // A deletion delays the next frame. One keeps up, since a frame starts at most one segment.
+        self.delete_a_segment().map(drop).map_err(|error| self.fail(error))
     }
 
     /// Stores a group's state after a compaction or reset, and frees segments. An error poisons the store.
     fn shrink(&mut self, group: GroupId, state: LogState) -> Result<(), Cause> {
+        let live_bytes = self.reader.index.read().live_bytes();
         self.write(vec![Change { group, state, entries: Vec::new() }])?;
-        let Some(oldest) = next_oldest(&self.reader.index.read()) else { return Ok(()) };
-        let ranges = entries_before(&self.reader.index.read(), oldest);
+        let dropped_bytes = live_bytes - self.reader.index.read().live_bytes();
+        let Some(wanted) = next_oldest(&self.reader.index.read()) else { return Ok(()) };
+        // In proportion to the new garbage, so that large compactions don't outrun the copying.
+        let ranges = entries_before(&self.reader.index.read(), wanted, self.copy_bytes.max(dropped_bytes / 4));
         for (group, mut first, last) in ranges {
             while first <= last {
-                let entries = self.reader.entries(group, first, last, COPY_BYTES).map_err(|error| self.fail(error))?;
+                let entries = self.reader.entries(group, first, last, self.copy_bytes);
+                let entries = entries.map_err(|error| self.fail(error))?;
                 first = first.plus(entries.len() as u64);
                 let state = self.groups.get(&group).expect("the index has the same groups").clone();
                 self.write(vec![Change { group, state, entries: entries.iter().collect() }])?;
             }
         }
+        let oldest = first_in_use(&self.reader.index.read(), wanted);
+        if oldest == self.appender.oldest {
+            return Ok(());
+        }
         // The only record of an idle group may be in one of the old segments.
         let restate =
             |(group, state): (&GroupId, &LogState)| Change { group: *group, state: state.clone(), entries: vec![] };
         self.appender.oldest = oldest;
-        self.write(self.groups.iter().map(restate).collect())?;
-        self.obsolete.extend(self.reader.index.write().take_segments_before(oldest));
-        self.delete_obsolete().map_err(|error| self.fail(error))
+        self.write(self.groups.iter().map(restate).collect())
     }
 
-    /// Needs no sync: recovery deletes the segments that come back.
-    fn delete_obsolete(&mut self) -> std::io::Result<()> {
-        for segment in std::mem::take(&mut self.obsolete) {
-            // Closes the file first, for Windows.
-            match Arc::try_unwrap(segment).map(|segment| segment.name) {
-                Ok(name) => self.reader.volume.remove(&name.text())?,
-                Err(in_use) => self.obsolete.push(in_use),
-            }
-        }
-        Ok(())
+    /// Returns whether there was one to delete. Needs no sync: recovery deletes the segments that come back.
+    fn delete_a_segment(&mut self) -> std::io::Result<bool> {
+        // No new read can find an obsolete segment.
+        let unused = self.obsolete.iter().position(|segment| Arc::strong_count(segment) == 1);
+        let Some(unused) = unused else { return Ok(false) };
+        // Closes the file first, for Windows.
+        let name = self.obsolete.remove(unused).name;
+        self.reader.volume.remove(&name.text()).map(|()| true)
     }
 
     fn fail(&self, error: impl Into<Cause>) -> Cause {
@@ -220,5 +228,3 @@ impl LogStore for FileLog {
 }
 
 const VERSION: u32 = 1;
-/// The size of the frames in which entries are copied out of old segments.
-const COPY_BYTES: u64 = 4 << 20;

@@ -3,9 +3,12 @@
 use blockraft_log::{CompactError, CreateGroupError, LoadError, LogStore, PersistError, ReadError, ResetError};
 use blockraft_test_inputs::{replay_hint, rounds, seeds};
 use blockraft_types::LogIndex;
+use rand_xoshiro::SplitMix64;
+use rand_xoshiro::rand_core::{RngCore, SeedableRng};
 
 use super::disk::{Defect, Disk};
 use super::history::{BIRTH, BUSY, append, content, expected, step};
+use crate::appender::Tuning;
 use crate::store::FileLog;
 
 #[test]
@@ -19,6 +22,33 @@ fn a_power_cut_at_any_operation_keeps_all_acknowledged_calls_and_no_partial_one(
 fn what_a_restart_finds_after_a_failed_write_or_sync_survives_a_power_cut() {
     for seed in seeds(100..100 + rounds::<u64>(3, 60)) {
         assert_eq!(fail_everywhere(seed, Restart::WithPageCache, None), Ok(()), "{}", replay_hint(seed));
+    }
+}
+
+#[test]
+fn a_long_series_of_failures_with_and_without_power_cuts_loses_nothing() {
+    for seed in seeds(0..rounds(10, 300)) {
+        let mut random = SplitMix64::seed_from_u64(seed);
+        let tuning = Tuning { segment_bytes: 200 << (seed % 5), copy_bytes: 1, ..Tuning::default() };
+        let expected = expected(seed, 4 * STEPS);
+        let disk = Disk::new(seed);
+        let mut done = 0;
+        while done < 4 * STEPS {
+            if random.next_u32().is_multiple_of(2) {
+                disk.cut_power();
+            }
+            disk.state().fails_after = Some(random.next_u64() % 30);
+            let mut log = match disk.open_tuned(tuning) {
+                Ok(log) => log,
+                Err(error) => {
+                    assert!(disk.state().fails_after.is_none(), "{error:?}; {}", replay_hint(seed));
+                    continue;
+                }
+            };
+            done += usize::from(content(&log) != expected[done]);
+            assert!(content(&log) == expected[done], "{}", replay_hint(seed));
+            done += (done..4 * STEPS).take_while(|number| step(&mut log, seed, *number).is_ok()).count();
+        }
     }
 }
 

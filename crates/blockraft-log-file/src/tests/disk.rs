@@ -132,8 +132,12 @@ impl Disk {
     }
 
     pub(super) fn open_log(&self, segment_bytes: u64) -> Result<FileLog, OpenError> {
+        self.open_tuned(Tuning { segment_bytes, ..Tuning::default() })
+    }
+
+    pub(super) fn open_tuned(&self, tuning: Tuning) -> Result<FileLog, OpenError> {
         let salt = |first: u64| Salt(first.wrapping_mul(0x9E37_79B9_7F4A_7C15));
-        FileLog::open_with(Arc::new(self.clone()), Tuning { segment_bytes, salt })
+        FileLog::open_with(Arc::new(self.clone()), Tuning { salt, ..tuning })
     }
 
     /// Keeps a random part of the unsynced sectors, lengths and names.

@@ -7,6 +7,7 @@ use blockraft_types::{LogIndex, Term};
 
 use super::disk::{Call, Disk};
 use super::history::{BIRTH, BUSY, IDLE, append, batch, content};
+use crate::appender::Tuning;
 use crate::store::FileLog;
 
 #[test]
@@ -66,16 +67,56 @@ fn compacting_a_single_busy_group_copies_no_entry() {
 }
 
 #[test]
-fn a_reset_deletes_each_old_segment_once_no_read_uses_it() {
+fn a_frame_deletes_one_old_segment_that_no_read_uses() {
     let (disk, mut log) = two_groups(SEGMENT_BYTES);
     (0..22).for_each(|_| append(&mut log, BUSY, 2000).unwrap());
     assert_eq!(segments(&disk), 5);
     let in_use = Arc::clone(&log.reader.index.read().segments[&1].segment);
     log.reset(BUSY, BIRTH).unwrap();
-    assert_eq!(segments(&disk), 2);
+    for left in [4, 3, 2, 2] {
+        assert_eq!(segments(&disk), left);
+        append(&mut log, BUSY, 0).unwrap();
+    }
     drop(in_use);
     append(&mut log, BUSY, 0).unwrap();
     assert_eq!(segments(&disk), 1);
+}
+
+#[test]
+fn opening_deletes_all_old_segments() {
+    let (disk, mut log) = two_groups(SEGMENT_BYTES);
+    (0..22).for_each(|_| append(&mut log, BUSY, 2000).unwrap());
+    log.reset(BUSY, BIRTH).unwrap();
+    drop(log);
+    disk.open_log(SEGMENT_BYTES).unwrap();
+    assert_eq!(segments(&disk), 1);
+}
+
+#[test]
+fn the_entries_of_a_lagging_group_are_copied_in_steps_that_keep_up_with_the_garbage() {
+    // Small compactions copy the minimum, and large ones a quarter of what they drop.
+    for (appends, copied_bytes_max) in [(1, 2_000), (20, 12_000)] {
+        let disk = Disk::new(0);
+        let tuning = Tuning { segment_bytes: SEGMENT_BYTES, copy_bytes: 1000, ..Tuning::default() };
+        let mut log = disk.open_tuned(tuning).unwrap();
+        log.create_group(BUSY, BIRTH).unwrap();
+        log.create_group(IDLE, BIRTH).unwrap();
+        (0..40).for_each(|_| append(&mut log, IDLE, 500).unwrap());
+        let idle = content(&log).pop();
+        let idle_bytes = log.reader.index.read().live_bytes();
+        for _ in 0..400 / appends {
+            (0..appends).for_each(|_| append(&mut log, BUSY, 1500).unwrap());
+            let frame_bytes = |log: &FileLog| log.reader.index.read().segments.values().map(|at| at.bytes).sum::<u64>();
+            let slots = |log: &FileLog| log.reader.index.read().groups[&IDLE].slots.clone().into_values();
+            let before = slots(&log);
+            log.compact(BUSY, log.load(BUSY).unwrap().unwrap().last.position.index).unwrap();
+            let moved = before.zip(slots(&log)).filter(|(old, new)| old.segment != new.segment);
+            let copied_bytes: u64 = moved.map(|(old, _)| old.size.bytes()).sum();
+            assert!(copied_bytes <= copied_bytes_max, "{copied_bytes}");
+            assert!(frame_bytes(&log) <= 10 * idle_bytes, "{} for {idle_bytes}", frame_bytes(&log));
+        }
+        assert_eq!(content(&disk.open_tuned(tuning).unwrap()).pop(), idle);
+    }
 }
 
 fn two_groups(segment_bytes: u64) -> (Disk, FileLog) {
