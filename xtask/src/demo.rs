@@ -31,7 +31,7 @@ pub(crate) struct Demo {
     #[arg(long)]
     library: bool,
 
-    /// With --library, the Raft log [default: redb]
+    /// With --library, the Raft log [default: file]
     #[arg(long, requires = "library")]
     log: Option<Log>,
 
@@ -63,7 +63,7 @@ impl Demo {
         };
         if self.library {
             let demo = LibraryDemo {
-                log: self.log.unwrap_or(Log::Redb),
+                log: self.log.unwrap_or(Log::File),
                 tree,
                 mib: self.mib.unwrap_or(32),
                 parent: self.dir,

@@ -11,6 +11,7 @@ use std::{env, fs, io, net::SocketAddr, path::Path, sync::Arc, thread};
 
 use anyhow::{Context, Error, Result, bail};
 use blockraft_flatfs::Flatfs;
+use blockraft_log_file::FileLog;
 use blockraft_log_redb::RedbLog;
 use blockraft_raft::{NodeId, RaftConfig, RaftNode};
 use blockraft_raft_blocks::{Bytes, Cid, CidBlocks, CidCommand, CidStore, StoreResult};
@@ -37,7 +38,8 @@ async fn main() -> Result<()> {
         .bootstrap()
         // With a short log, faults also hit flushes, compactions and snapshots.
         .config(RaftConfig::default().with_max_log_entries(40))
-        .on_disk(raft, RedbLog::opener());
+        // Earlier versions of this program used the redb log. A new program needs only `FileLog::opener()`.
+        .on_disk(raft, FileLog::migrating_from(RedbLog::opener()));
     let builder = match env::var("TRANSPORT").context(USAGE)?.as_str() {
         "quic" => builder.transport(Quic::from_secret(env::var("SECRET").context(USAGE)?)?),
         "tcp" => builder.transport(async |binding: Binding| {

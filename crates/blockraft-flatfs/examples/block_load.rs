@@ -1,4 +1,4 @@
-//! A benchmark of durable members, each in its own process, with `Flatfs` and a redb log and list, over QUIC on loopback.
+//! A benchmark of durable members, each in its own process, with `Flatfs`, `FileLog` and a redb list, over QUIC on loopback.
 //!
 //! - `scale DIRECTORY MEMBERS BLOCKS BYTES CALLERS`: fills the group and restarts it. Then adds a member while `CALLERS`
 //!   callers put up to `BLOCKS` further blocks.
@@ -16,7 +16,7 @@ use std::{env, fs, net::UdpSocket, ops::Range, path::Path, path::PathBuf, sync::
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use blockraft_flatfs::Flatfs;
-use blockraft_log_redb::RedbLog;
+use blockraft_log_file::FileLog;
 use blockraft_raft::{Error, ErrorKind, NodeId, RaftNode};
 use blockraft_raft_blocks::{BlockNode, Bytes, Cid, CidBlocks, CidCommand, CidStore, StoreResult, cid_of};
 use blockraft_table_redb::RedbTable;
@@ -171,7 +171,7 @@ async fn member(id: NodeId, members: &str, bytes: usize, quic: Quic) -> Result<(
     let (store, directory) = (Flatfs::open(format!("store-{id}"))?, PathBuf::from(format!("raft-{id}")));
     let blocks = CidBlocks::on_disk(Computing(store.clone()), RedbTable::open(directory.join("blocks.redb"))?)?;
     let builder = RaftNode::builder(id, blocks).members(members).bootstrap();
-    let node = builder.on_disk(&directory, RedbLog::opener()).transport(quic).start().await?;
+    let node = builder.on_disk(&directory, FileLog::opener()).transport(quic).start().await?;
     let largest = Arc::new(AtomicU64::new(0));
     let (measured, watched) = (Arc::clone(&largest), directory.clone());
     thread::spawn(move || {

@@ -16,7 +16,7 @@ use anyhow::{Context, Error, Result, bail, ensure};
 use blockraft_blocks::Codec;
 use blockraft_flatfs::Flatfs;
 use blockraft_graph::links::{LinksLimits, links};
-use blockraft_log_redb::RedbLog;
+use blockraft_log_file::FileLog;
 use blockraft_raft::{Network, NodeId, RaftConfig, RaftNode};
 use blockraft_raft_blocks::{BlockNode, Cid, CidBlocks, CidStore};
 use blockraft_table_redb::RedbTable;
@@ -87,7 +87,7 @@ impl Member {
             .members("1=a:7000,2=b:7000,3=c:7000")
             .bootstrap()
             .config(RaftConfig::default().with_request_timeout(TIMEOUT))
-            .on_disk(raft, RedbLog::opener())
+            .on_disk(raft, FileLog::opener())
             .transport(network.clone())
             .start()
             .await?;

@@ -11,10 +11,10 @@
 //! This form puts up to `MIB` MiB of ordinary files, kills the leader during the writes, and restarts it.
 //! `cargo xtask demo --library` runs it. Start reading at `replicate/member.rs`, which has all calls of `RaftNode`.
 
-// The demo on the RocksDB log includes the same module.
+// The demos on the other logs include the same module.
 #[path = "replicate/program.rs"]
 mod program;
 
 fn main() -> anyhow::Result<()> {
-    program::run(blockraft_log_redb::RedbLog::opener())
+    program::run(blockraft_log_file::FileLog::opener())
 }

@@ -1,6 +1,6 @@
 //! Measures how the cost of a command grows with the number of keys in a [`StateLogic`]'s state.
 //!
-//! `state_load DIRECTORY FEW_KEYS MANY_KEYS COMMANDS` fills two groups of one member each, with `Flatfs` and a redb log and table,
+//! `state_load DIRECTORY FEW_KEYS MANY_KEYS COMMANDS` fills two groups of one member each, with `Flatfs`, `FileLog` and a redb table,
 //! in a temporary directory below `DIRECTORY`. Each command reads a random key and overwrites another. The groups take turns for
 //! three rounds, with `COMMANDS` commands from 64 clients, and a twentieth as many from one. Each time includes the table's saves,
 //! and a final one.
@@ -12,7 +12,7 @@ use std::{env, ops::Range, path::Path};
 
 use anyhow::{Result, bail, ensure};
 use blockraft_flatfs::Flatfs;
-use blockraft_log_redb::RedbLog;
+use blockraft_log_file::FileLog;
 use blockraft_raft::{Network, NodeId, RaftNode};
 use blockraft_raft_blocks::{AttachedBlock, BlocksWithState, CidBlocks, StateLogic, StateNode, Transaction};
 use blockraft_table_redb::RedbTable;
@@ -57,7 +57,7 @@ impl Member {
         let node = RaftNode::builder(NodeId(1), CidBlocks::on_disk(store, table)?.with_state::<Keys>())
             .members("1=member:7000")
             .bootstrap()
-            .on_disk(directory.join("raft"), RedbLog::opener())
+            .on_disk(directory.join("raft"), FileLog::opener())
             .transport(Network::new())
             .start()
             .await?;

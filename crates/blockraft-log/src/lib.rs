@@ -8,8 +8,8 @@
 //!
 //! # Dependencies
 //!
-//! Layer 1, built on `blockraft-types` alone. `blockraft-driver` owns a log; `blockraft-log-rocksdb` is the durable
-//! implementation.
+//! Layer 1, built on `blockraft-types` alone. `blockraft-driver` owns a log; `blockraft-log-file`, `-redb` and
+//! `-rocksdb` are the durable implementations.
 //!
 //! # Example
 //!

@@ -177,7 +177,7 @@ impl<A: App> Builder<A> {
 
     /// Keeps the member's data in a directory of its own, which is created if necessary.
     ///
-    /// `open_log` opens or creates the log at the given path, as `RocksLog::opener()` of `blockraft-log-rocksdb` does.
+    /// `open_log` opens or creates the log at the given path, as `FileLog::opener()` of `blockraft-log-file` does.
     pub fn on_disk<L: LogStore>(
         mut self,
         directory: impl Into<PathBuf>,

@@ -14,7 +14,7 @@
 //!
 //! # Dependencies
 //!
-//! Layer 4, built on `blockraft-driver` and `blockraft-peers`. For production, add `blockraft-log-redb` and
+//! Layer 4, built on `blockraft-driver` and `blockraft-peers`. For production, add `blockraft-log-file` and
 //! `blockraft-transport-quic`, as the example service `job-queue` does. `blockraft-testkit` simulates faults. The IPFS
 //! node doesn't use this crate, because it replicates block data outside the log and has its own stored formats.
 //!

@@ -10,6 +10,7 @@ use std::process::{Child, Command};
 use anyhow::{Context, Result};
 use axum::serve::ListenerExt;
 use blockraft_flatfs::Flatfs;
+use blockraft_log_file::FileLog;
 use blockraft_log_redb::RedbLog;
 use blockraft_raft::{NodeId, RaftConfig, RaftNode};
 use blockraft_raft_blocks::CidBlocks;
@@ -87,7 +88,8 @@ async fn run_member(data: &Path, limit_mib: u32, member: Member) -> Result<()> {
     let table = RedbTable::open(data.join("raft/state.redb"))?;
     let node = RaftNode::builder(NodeId(member.id), CidBlocks::on_disk(store, table)?.with_state())
         .members(&member.members)
-        .on_disk(data.join("raft"), RedbLog::opener())
+        // Earlier versions of this program used the redb log. A new program needs only `FileLog::opener()`.
+        .on_disk(data.join("raft"), FileLog::migrating_from(RedbLog::opener()))
         .transport(Quic::from_secret(secret)?)
         // Every chunk passes through the log. A member that falls further behind fetches only the blocks that it lacks.
         .config(RaftConfig::default().with_max_log_bytes(128 << 20))

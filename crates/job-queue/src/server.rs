@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use axum::Router;
+use blockraft_log_file::FileLog;
 use blockraft_log_redb::RedbLog;
 use blockraft_raft::{App, ErrorKind, NodeId, RaftConfig, RaftNode};
 use blockraft_transport_quic::Quic;
@@ -70,7 +71,8 @@ pub async fn start<A: App>(options: &Options, app: A) -> Result<RaftNode<A>> {
     let mut builder = RaftNode::builder(NodeId(options.id), app)
         .members(&options.members)
         .bootstrap_if(options.bootstrap)
-        .on_disk(options.data.join("raft"), RedbLog::opener())
+        // Earlier versions of this program used the redb log. A new program needs only `FileLog::opener()`.
+        .on_disk(options.data.join("raft"), FileLog::migrating_from(RedbLog::opener()))
         .transport(Quic::from_secret(secret)?)
         .config(RaftConfig::default().with_max_log_entries(options.max_log_entries));
 

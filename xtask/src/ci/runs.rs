@@ -40,7 +40,7 @@ pub(crate) fn build(workspace: &Workspace) -> Result<&'static PathBuf> {
     Ok(BUILT.get_or_init(|| folder))
 }
 
-/// The tests of the example `replicate` run the same program on the redb log.
+/// The tests of the example `replicate` run the same program on the file log.
 pub(crate) fn demo_on_rocksdb(workspace: &Workspace) -> Result<()> {
     let mut demo = Command::new(build(workspace)?.join("library-demo-rocksdb"));
     let scratch = Scratch::claim(None, "demo")?;

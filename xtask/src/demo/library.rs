@@ -29,7 +29,9 @@ pub(crate) struct LibraryDemo {
 /// The members' Raft log.
 #[derive(Clone, Copy, Debug, ValueEnum)]
 pub(crate) enum Log {
-    /// Pure Rust
+    /// Append-only files, in pure Rust
+    File,
+    /// A redb database, in pure Rust
     Redb,
     /// Needs a C++ compiler and libclang
     Rocksdb,
@@ -39,7 +41,7 @@ impl LibraryDemo {
     pub(crate) fn run(self, workspace: &Workspace) -> Result<()> {
         self.check_options()?;
         let directory = self.programs.clone().map_or_else(|| self.log.build(workspace), Ok)?;
-        let program = directory.join(self.log.package());
+        let program = directory.join(self.log.program());
         ensure!(program.try_exists()?, "{} is missing", program.display());
 
         let scratch = Scratch::claim(self.parent.as_deref(), "demo")?;
@@ -79,10 +81,17 @@ impl LibraryDemo {
 }
 
 impl Log {
-    /// The package and its program have the same name.
     const fn package(self) -> &'static str {
         match self {
-            Self::Redb => "library-demo",
+            Self::File | Self::Redb => "library-demo",
+            Self::Rocksdb => "library-demo-rocksdb",
+        }
+    }
+
+    const fn program(self) -> &'static str {
+        match self {
+            Self::File => "library-demo",
+            Self::Redb => "library-demo-redb",
             Self::Rocksdb => "library-demo-rocksdb",
         }
     }
@@ -90,12 +99,12 @@ impl Log {
     /// Builds only the demo's own dependencies, and returns the directory of the program.
     fn build(self, workspace: &Workspace) -> Result<PathBuf> {
         match self {
-            Self::Redb => {}
+            Self::File | Self::Redb => {}
             Self::Rocksdb => setup::ensure(workspace)?,
         }
         // With xtask selected too, the dependencies that they share keep their features, and aren't compiled again.
         let mut cargo = workspace.cargo();
-        cargo.args(["build", "--locked", "--package=xtask", "--package", self.package(), "--bin", self.package()]);
+        cargo.args(["build", "--locked", "--package=xtask", "--package", self.package(), "--bin", self.program()]);
         process::run(&mut cargo, BUILD_TIME_MAX)?;
         Ok(programs::target(workspace)?.join("debug"))
     }
