@@ -117,6 +117,18 @@ pub(crate) fn read_format(path: &Path) -> io::Result<Format> {
     })
 }
 
+/// Whether the directory at `path` has a file of `blockraft-log-file` or `blockraft-log-redb`.
+pub(crate) fn has_foreign_log(path: &Path) -> io::Result<bool> {
+    for entry in fs::read_dir(path)? {
+        let name = entry?.file_name();
+        let name = name.to_string_lossy();
+        if matches!(&*name, "log.redb" | "watermark" | "log.watermark") || name.ends_with(".segment") {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
 fn format_path(path: &Path) -> PathBuf {
     path.join("FORMAT")
 }

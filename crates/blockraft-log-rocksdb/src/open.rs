@@ -217,12 +217,16 @@ pub(crate) struct Opened {
 pub(crate) fn format(path: &Path) -> Result<(), FormatError> {
     let io = |source| FormatError::Io { path: path.to_path_buf(), source };
     let database = |source: rocksdb::Error| FormatError::Database { path: path.to_path_buf(), source: source.into() };
+    let formatted = FormatError::Formatted { path: path.to_path_buf() };
     fs::create_dir_all(path).map_err(io)?;
+    // Another engine's log may have lost its version record. This check precedes the lock, which creates a file.
+    if directory::has_foreign_log(path).map_err(io)? {
+        return Err(formatted);
+    }
     let directory = Directory::lock(path).map_err(|error| match error {
         LockError::Held => FormatError::Locked { path: path.to_path_buf() },
         LockError::Io(source) => io(source),
     })?;
-    let formatted = FormatError::Formatted { path: path.to_path_buf() };
     // A log without its version record must not be taken for an unfinished attempt.
     if directory::read_format(path).map_err(io)? != Format::Missing || !directory.watermarks().map_err(io)?.is_empty() {
         return Err(formatted);

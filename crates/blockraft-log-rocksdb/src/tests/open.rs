@@ -3,7 +3,8 @@
 use std::fs;
 
 use blockraft_log::LogStore;
-use blockraft_types::GroupId;
+use blockraft_log_file::FileLog;
+use blockraft_types::{GroupId, LogIndex};
 
 use super::scribe::{self, BIRTH, GROUP, SMALL, Scribe};
 use crate::open::{FormatError, OpenError};
@@ -196,4 +197,45 @@ fn a_redb_log_is_refused_unchanged() {
     let error = RocksLog::opener()(folder.path()).expect_err("it is another engine's log");
     assert!(error.to_string().contains("another log engine"), "{error}");
     assert!(scribe::files(folder.path()) == before);
+}
+
+#[test]
+fn any_file_of_another_engine_prevents_formatting() {
+    for engine in ["file", "redb"] {
+        let golden = format!("{}/../blockraft-log-{engine}/golden/directory.v1", env!("CARGO_MANIFEST_DIR"));
+        let mut files = scribe::files(golden.as_ref());
+        files.retain(|(path, _)| !path.ends_with("FORMAT"));
+        assert!(2 <= files.len(), "a log has entries and a watermark");
+        for (path, bytes) in files {
+            let directory = tempfile::tempdir().unwrap();
+            let survivor = directory.path().join(path.file_name().unwrap());
+            fs::write(&survivor, &bytes).unwrap();
+            assert!(matches!(RocksLog::format(directory.path()), Err(FormatError::Formatted { .. })), "{path:?}");
+            let refusal = RocksLog::opener()(directory.path()).unwrap_err();
+            assert!(refusal.to_string().contains("a new id"), "{path:?}: {refusal}");
+            assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 1, "a file was created beside {path:?}");
+            assert!(fs::read(&survivor).unwrap() == bytes, "{path:?} was changed");
+        }
+    }
+}
+
+#[test]
+fn a_migration_to_the_file_log_keeps_the_vote_and_entries_and_deletes_the_database() {
+    let (directory, mut scribe) = scribe::written();
+    let path = directory.path();
+    let mut old = RocksLog::opener()(path).unwrap();
+    old.persist(vec![scribe.entries(2, 2, 300_000)]).unwrap();
+    let state = old.load(GROUP).unwrap();
+    drop(old);
+
+    drop(FileLog::migrating_from(RocksLog::opener())(path).unwrap());
+    let refusal = RocksLog::opener()(path).unwrap_err();
+    assert!(matches!(refusal.downcast_ref(), Some(OpenError::NotALog { .. })), "{refusal}");
+    for name in ["db", "LOCK", "watermark-00000007"] {
+        assert!(!path.join(name).try_exists().unwrap(), "{name} remains");
+    }
+    let new = FileLog::open(path).unwrap();
+    assert_eq!(new.load(GROUP).unwrap(), state);
+    let last = scribe.last().position.index;
+    assert!(new.reader().entries(GROUP, LogIndex(1), last, u64::MAX).unwrap() == scribe.entries);
 }
