@@ -16,6 +16,7 @@ mod journal;
 mod link;
 mod list;
 mod local_snapshots;
+mod log_engines;
 mod losses;
 mod members;
 mod mutated;
