@@ -73,7 +73,7 @@ pub(crate) struct Bench {
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
 
-    /// Draw the parts block-store, compare, jobs and growth into this SVG file
+    /// Draw the first six rates of the parts block-store, jobs, growth and compare into this SVG file
     #[arg(long, value_name = "FILE")]
     plot: Option<PathBuf>,
 
@@ -314,6 +314,9 @@ impl Bench {
         if !self.block_store.store_systems.is_empty() && !self.wants(Part::BlockStore) {
             bail!("--store-systems needs --only block-store");
         }
+        if self.block_store.store_beside.is_some() && !self.wants(Part::BlockStore) {
+            bail!("--store-beside needs --only block-store");
+        }
         if !self.far_bucket.cases.is_empty() && !self.wants(Part::FarBucket) {
             bail!("--cases needs --only far-bucket");
         }
@@ -515,6 +518,8 @@ mod tests {
             "--only peers",
             "--cases site",
             "--store-systems etcd",
+            "--store-beside ../older",
+            "--only block-store --store-skip puts",
             "--hosts --only kills",
             "--hosts --goals",
             "--hosts --naive",

@@ -1,44 +1,68 @@
 //! Compares the replicated block stores with etcd, and with the same three stores without Raft.
 //!
-//! One load generator drives all systems in the same way. The systems take turns, and each turn starts with empty stores.
+//! One load generator drives all systems in the same way. The systems take turns, and each turn starts with new stores
+//! on a new file system.
 
+mod entrant;
+mod file_systems;
 pub(crate) mod group;
+mod load;
 mod results;
 mod system;
 
-use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
-use clap::{Args, ValueEnum};
-use xtask::live::event::value_of;
+use clap::{Args, value_parser};
 use xtask::live::programs::{self, Choice};
 use xtask::process;
 use xtask::workspace::Workspace;
 
+use crate::bench::compare::block_store::entrant::{Build, Entrant};
+use crate::bench::compare::block_store::file_systems::{FileSystems, Journal};
 use crate::bench::compare::block_store::group::Group;
-use crate::bench::compare::block_store::results::{Results, Turn};
+use crate::bench::compare::block_store::load::{Load, Work};
+use crate::bench::compare::block_store::results::Results;
 use crate::bench::compare::block_store::system::System;
-use crate::bench::compare::contestant::{Contestant, Servers};
+use crate::bench::compare::contestant::Contestant;
 use crate::bench::compare::etcd::Etcd;
-use crate::bench::compare::plan::Cell;
-use crate::bench::compare::rounds;
-use crate::bench::compare::score::{Compared, Round};
-use crate::bench::kind::Kind;
-use crate::bench::stage::{LOAD_TIME_MAX, Stage};
+use crate::bench::compare::score::Compared;
+use crate::bench::stage::{FILL_BYTES, LOAD_TIME_MAX, Stage};
 
-/// The systems and the block sizes.
+/// The systems, their work and their disk.
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Block store (--only block-store)")]
 pub(crate) struct BlockStore {
-    /// Measure only these systems
+    /// Measure these systems [default: file,segments-file,redb,etcd,plain-flatfs,plain-segments]
     #[arg(long, value_enum, value_delimiter = ',')]
     pub(crate) store_systems: Vec<System>,
 
+    /// Also measure the replicated systems with an older `examples/block_member` below this directory. If it has no
+    /// file log, it uses the redb log
+    #[arg(long, value_name = "DIR")]
+    pub(crate) store_beside: Option<PathBuf>,
+
     /// The block sizes, in KiB
-    #[arg(long, value_delimiter = ',', default_value = "4,256", value_parser = clap::value_parser!(u64).range(1..=2_048))]
+    #[arg(long, value_delimiter = ',', default_value = "4,256", value_parser = value_parser!(u64).range(1..=2_048))]
     store_kib: Vec<u64>,
+
+    /// How many small blocks each system gets before a round. With 0,100000, there is a run with empty stores and one
+    /// with filled stores
+    #[arg(long, value_delimiter = ',', default_value = "0")]
+    store_fill_blocks: Vec<u64>,
+
+    /// Leave out this work, and so save its time
+    #[arg(long, value_enum, value_delimiter = ',')]
+    store_skip: Vec<Work>,
+
+    /// The size in GiB of the disk image that gets a new file system for each round and system (as root, on Linux). It
+    /// is filled with zeros first. With 0, all rounds share the file system of --dir
+    #[arg(long, default_value_t = 16, value_parser = value_parser!(u64).range(..=4_096))]
+    store_disk_gib: u64,
+
+    /// Whether those file systems have a journal. All members share it, so that one member's sync commits the others' changes
+    #[arg(long, value_enum, default_value = "off")]
+    store_journal: Journal,
 }
 
 impl BlockStore {
@@ -49,98 +73,92 @@ impl BlockStore {
             process::run(workspace.cargo().args(arguments), LOAD_TIME_MAX)?;
             programs::target(workspace).map(|target| target.join("dist"))
         };
-        let path = choice.programs.clone().map_or_else(build, Ok)?.join("examples/block_member");
-        path.canonicalize().with_context(|| format!("can't find {}", path.display()))
+        program_below(&choice.programs.clone().map_or_else(build, Ok)?)
     }
 
     /// Finds etcd if it is measured, and fetches it if it is missing.
     pub(crate) fn etcd(&self) -> Result<Option<Etcd>> {
-        self.systems().contains(&System::Etcd).then(Etcd::find_or_fetch).transpose()
+        let is_measured = self.store_systems.is_empty() || self.store_systems.contains(&System::Etcd);
+        is_measured.then(Etcd::find_or_fetch).transpose()
     }
 
-    fn systems(&self) -> Vec<System> {
-        let is_chosen = |system: &System| self.store_systems.is_empty() || self.store_systems.contains(system);
-        System::value_variants().iter().copied().filter(is_chosen).collect()
-    }
-
-    /// Gives each system `repeats` turns with each block size, and prints the tables.
+    /// Gives each system `repeats` turns with each load, and prints the tables.
     pub(crate) fn measure(&self, stage: &mut Stage, program: &Path, seconds: u64, repeats: u32) -> Result<Compared> {
-        let (etcd, folder) = (self.etcd()?, stage.folder().join("block-store"));
-        let (mut systems, mut results, mut failed) = (self.systems(), Results::default(), Vec::new());
+        let etcd = self.etcd()?;
+        let older = self.store_beside.as_deref().map(program_below).transpose()?;
+        let program_of = |entrant: Entrant| match entrant.build {
+            Build::Current => Some(program),
+            Build::Older => older.as_deref(),
+        };
+        let can_run = |entrant| program_of(entrant).is_some_and(|program| entrant.system.runs_with(program));
+        let mut entrants = Entrant::choose(&self.store_systems, can_run)?;
+        let has_older = entrants.iter().any(|entrant| entrant.build == Build::Older);
+        ensure!(has_older || older.is_none(), "the program of --store-beside can't run any of the replicated systems");
+        let mut results = Results::of(&entrants);
+        let mut failed = Vec::new();
+        let disk = FileSystems::prepare(stage.folder(), self.store_disk_gib, self.store_journal)?;
         let etcd_name = etcd.as_ref().map_or("etcd", Contestant::name);
-        println!("Medians of {repeats} rounds on {}, with {etcd_name}.\n{METHOD}\n", stage.network.words());
-        for &kib in &self.store_kib {
+        println!("Medians of {repeats} rounds on {}, with {etcd_name}.\n{METHOD}", stage.network.words());
+        println!("{}{}\n", disk.words(), self.words(older.as_deref()));
+        for load in self.loads(seconds) {
             for round in 1..=repeats as usize {
-                for &system in &systems {
-                    let title = format!("{}, {kib} KiB, round {round}", system.name());
+                for &entrant in &entrants {
+                    let title = format!("{}, {load}, round {round}", entrant.title());
                     eprintln!("{title}");
-                    let load = Load { block_bytes: kib << 10, seconds, round };
-                    let turn = match system.parts() {
-                        Some((store, log)) => Group::start(program, store, log, &folder, stage.network)
-                            .and_then(|group| load.on_group(stage, group)),
-                        None => load.on_etcd(stage, etcd.as_ref().context("etcd is missing")?, &folder),
-                    };
-                    if let Err(error) = turn.and_then(|turn| results.add(system, load.block_bytes, &turn)) {
+                    let turn = disk.with_new(|directory| match entrant.system.parts() {
+                        Some((store, log)) => {
+                            let program = program_of(entrant).context("the program is missing")?;
+                            let group = Group::start(program, store, log, directory, stage.network)?;
+                            load.on_group(stage, group, directory, round)
+                        }
+                        None => load.on_etcd(stage, etcd.as_ref().context("etcd is missing")?, directory, round),
+                    })?;
+                    if let Err(error) = turn.and_then(|turn| results.add(entrant, &turn)) {
                         eprintln!("{title} failed: {error:#}");
                         failed.push(format!("{title}: {error:#}"));
                     }
-                    if folder.exists() {
-                        fs::remove_dir_all(&folder).with_context(|| format!("can't remove {}", folder.display()))?;
-                    }
                 }
                 // No system always follows the same one.
-                systems.reverse();
+                entrants.reverse();
             }
         }
         print!("{}", results.tables());
         Ok(Compared { rows: results.rows(), failed })
     }
-}
 
-/// The work of one turn.
-#[derive(Clone, Copy, Debug)]
-struct Load {
-    block_bytes: u64,
-    seconds: u64,
-    round: usize,
-}
-
-impl Load {
-    fn on_etcd(self, stage: &mut Stage, etcd: &Etcd, folder: &Path) -> Result<Turn> {
-        let mut servers = etcd.start(folder, stage.network)?;
-        Ok(Turn { rounds: self.run(stage, servers.as_mut())?, catch_up: None })
+    /// Filling takes long, so all block sizes share a filled store.
+    fn loads(&self, seconds: u64) -> Vec<Load<'_>> {
+        let mut loads = Vec::new();
+        for &fill_blocks in &self.store_fill_blocks {
+            let sizes = self.store_kib.chunks(if fill_blocks == 0 { 1 } else { usize::MAX });
+            loads.extend(sizes.map(|sizes_kib| Load { fill_blocks, sizes_kib, skipped: &self.store_skip, seconds }));
+        }
+        loads
     }
 
-    fn on_group(self, stage: &mut Stage, mut group: Group) -> Result<Turn> {
-        let rounds = self.run(stage, &mut group)?;
-        let puts = rounds.iter().filter(|(cell, _)| cell.kind == Kind::Put);
-        let puts = puts.map(|(_, round)| value_of(&round.events, "acknowledged blocks")).sum::<Result<f64>>()?;
-        let stored = group.check()?;
-        ensure!(puts <= stored.blocks as f64, "{puts} puts were acknowledged, but {} are present", stored.blocks);
-        Ok(Turn { rounds, catch_up: group.add_member(stored)?.map(|time| (stored, time)) })
-    }
-
-    /// Runs all cells on the same servers. A single failed operation is an error.
-    fn run(self, stage: &mut Stage, servers: &mut dyn Servers) -> Result<Vec<(Cell, Round)>> {
-        servers.seat_client(self.round)?;
-        let measure = |&(kind, clients): &(Kind, u32)| {
-            let cell = Cell { kind, block_bytes: self.block_bytes, clients };
-            let seconds = if (kind, clients) == CELLS[0] { self.seconds } else { (self.seconds / 3).max(1) };
-            let end = Instant::now() + LOAD_TIME_MAX;
-            let round = rounds::measure(stage, servers, cell, seconds, rounds::BYTES_MAX, end)?;
-            let failed = value_of(&round.events, "puts without acknowledgement")?;
-            ensure!(failed == 0.0, "{failed} {}s failed with {}", kind.name(), cell.load());
-            Ok((cell, round))
-        };
-        CELLS.iter().map(measure).collect()
+    /// The lines of the method that depend on the options.
+    fn words(&self, older: Option<&Path>) -> String {
+        let mut text = String::new();
+        if self.store_fill_blocks.iter().any(|blocks| 0 < *blocks) {
+            text += &format!(
+                "\nA filled system first gets the stated number of blocks of {FILL_BYTES} bytes. It then runs the loads of \
+                 all block sizes, and no catch-up."
+            );
+        }
+        if let Some(older) = older {
+            text += &format!("\nThe older program is {}.", older.display());
+        }
+        text
     }
 }
 
-/// The operations and the numbers of clients. A single client comes second, because a new log is slower for it.
-const CELLS: [(Kind, u32); 4] = [(Kind::Put, 64), (Kind::Put, 1), (Kind::Get, 64), (Kind::Get, 1)];
+fn program_below(directory: &Path) -> Result<PathBuf> {
+    let path = directory.join("examples/block_member");
+    path.canonicalize().with_context(|| format!("can't find {}", path.display()))
+}
 
 const METHOD: &str = "\
-    Each system is three processes with default settings, and starts each round with empty stores.\n\
+    Each system is three processes with default settings, and starts each round with new stores.\n\
     Clients are tasks of one other process, spread over the members. They reach etcd over gRPC on up to 15 connections, \
     and the others over plain TCP on a connection each.\n\
     A single client talks to a follower, the other follower and the leader, a round each.\n\
@@ -151,3 +169,23 @@ const METHOD: &str = "\
     CPU time is that of all three servers. Disk and device writes are those of one: the pages that Linux charges to it, and \
     a third of the sectors that the disk counts.\n\
     A catch-up adds a fourth member to the idle group after a snapshot, and ends when it has all blocks and votes.";
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+
+    use super::BlockStore;
+
+    #[derive(Debug, Parser)]
+    struct Line {
+        #[command(flatten)]
+        block_store: BlockStore,
+    }
+
+    #[test]
+    fn each_size_gets_empty_stores_and_all_sizes_share_filled_ones() {
+        let line = Line::parse_from(["bench", "--store-fill-blocks", "0,500"]);
+        let loads = Vec::from_iter(line.block_store.loads(1).iter().map(ToString::to_string));
+        assert_eq!(loads, ["4 KiB", "256 KiB", "4 and 256 KiB, filled with 500 blocks"]);
+    }
+}

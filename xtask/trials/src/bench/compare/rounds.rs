@@ -1,6 +1,7 @@
 //! The contestants of a cell, started together and measured in turn.
 
 use std::fs;
+use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
@@ -53,9 +54,8 @@ impl<'a> Rounds<'a> {
         rounds.each(|stage, started, _| {
             let mut last = None;
             let warm = wait::until(START_TIME_MAX, || {
-                let warmed =
-                    measure(stage, started, cell, 1, BYTES_MAX, end).and_then(|round| Score::default().add(&round));
-                last = warmed.err();
+                let round = measure(stage, started, &folder, cell, 1, BYTES_MAX, end);
+                last = round.and_then(|round| Score::default().add(&round)).err();
                 last.is_none().then_some(())
             });
             warm.ok_or_else(|| last.take().expect("whoever isn't warm failed")).context("it takes no load")
@@ -65,10 +65,8 @@ impl<'a> Rounds<'a> {
 
     /// Puts so many small blocks into each contestant.
     pub(crate) fn fill(&mut self, blocks: u64) {
-        self.each(|stage, started, _| {
-            stage.fill(&started.target(), blocks, FILLING_CLIENTS)?;
-            Counters::settled(&started.processes(), stage.folder()).map(drop)
-        });
+        let folder = self.stage.folder().join(FOLDER);
+        self.each(|stage, started, _| fill(stage, started, &folder, blocks));
     }
 
     /// Goes on with the same servers in another cell.
@@ -88,6 +86,7 @@ impl<'a> Rounds<'a> {
         let (cell, end) = (self.cell, self.end);
         self.count += 1;
         let steps = self.count;
+        let folder = self.stage.folder().join(FOLDER);
         // The order changes, so that no contestant always suffers from the late disk writes of the same predecessor.
         if !self.entrants.is_empty() {
             self.entrants.rotate_left(1);
@@ -99,7 +98,7 @@ impl<'a> Rounds<'a> {
             }
             // Between hosts, a round lasts its full time unless the disk would fill up.
             let bytes_max = if stage.network == Network::Loopback { BYTES_MAX } else { room_for_round(stage)? };
-            score.add(&measure(stage, started, cell, seconds, bytes_max, end)?)
+            score.add(&measure(stage, started, &folder, cell, seconds, bytes_max, end)?)
         });
     }
 
@@ -137,10 +136,17 @@ fn room_for_round(stage: &Stage) -> Result<u64> {
     Ok(free / 12)
 }
 
-/// Runs one load, and reads the servers' counters around it.
+/// Puts so many small blocks, and waits until the servers have written them to `folder`.
+pub(super) fn fill(stage: &mut Stage, started: &dyn Servers, folder: &Path, blocks: u64) -> Result<()> {
+    stage.fill(&started.target(), blocks, FILLING_CLIENTS)?;
+    Counters::settled(&started.processes(), folder).map(drop)
+}
+
+/// Runs one load, and reads the counters of the servers and of the disk below `folder` around it.
 pub(super) fn measure(
     stage: &mut Stage,
     started: &dyn Servers,
+    folder: &Path,
     cell: Cell,
     seconds: u64,
     bytes_max: u64,
@@ -152,7 +158,6 @@ pub(super) fn measure(
         seconds: Some(seconds),
         bytes_max: (cell.kind == Kind::Put).then_some(bytes_max),
     };
-    let folder = stage.folder().to_owned();
     let left = || end.saturating_duration_since(Instant::now());
     let premade_bytes = seconds.saturating_mul(PREMADE_BYTES_PER_SECOND);
     let mut words = started.target().to_vec();
@@ -161,13 +166,13 @@ pub(super) fn measure(
     // The counters start at the first event. By then new blocks are hashed, and required blocks are put.
     let first = run.next(left());
     let ids = started.processes();
-    let before = Counters::read(&ids, &folder)?;
+    let before = Counters::read(&ids, folder)?;
     let mut events = Vec::new();
     while let Next::Event(event) = run.next(left()) {
         events.push(event);
     }
     events.extend(run.finish(left())?);
-    let after = Counters::settled(&ids, &folder)?;
+    let after = Counters::settled(&ids, folder)?;
     if !matches!(first, Next::Event(Event::Started { .. })) {
         bail!("the load generator did not start");
     }

@@ -16,7 +16,7 @@ use xtask::live::wait;
 
 use crate::bench::compare::contestant::Servers;
 use crate::bench::stage::{LOAD_TIME_MAX, START_TIME_MAX};
-use crate::cluster::key_value::member::Member;
+use crate::cluster::key_value::member::{Member, PATIENCE};
 
 /// When dropped, prints the members' warnings and kills them.
 pub(crate) struct Group {
@@ -143,9 +143,12 @@ impl Group {
     /// The members work on the request at the same time.
     fn ask_all(&self, request: &str) -> Result<Vec<String>> {
         self.members.iter().try_for_each(|member| member.send(request))?;
-        let responses =
-            self.members.iter().map(|member| member.answer().with_context(|| format!("`{request}` failed")));
-        responses.collect()
+        // A check reads all blocks back, however many the stores were filled with.
+        let limit = if request == "check" { LOAD_TIME_MAX } else { PATIENCE };
+        let response = |member: &Member| {
+            member.answer_within(limit)?.with_context(|| format!("no response; {}", member.last_words()))
+        };
+        self.members.iter().map(response).collect::<Result<_>>().with_context(|| format!("`{request}` failed"))
     }
 }
 

@@ -1,10 +1,18 @@
 //! The systems that the benchmark of the block stores compares.
 
+use std::path::Path;
+use std::process::Command;
+
 use clap::ValueEnum;
+use xtask::process;
 
 /// A system of three processes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum System {
+    /// `CidBlocks` over `Flatfs`, with the file log
+    File,
+    /// `CidBlocks` over the segment store, with the file log
+    SegmentsFile,
     /// `CidBlocks` over `Flatfs`, with the redb log
     Redb,
     /// `CidBlocks` over `Flatfs`, with the RocksDB log
@@ -20,20 +28,42 @@ pub(crate) enum System {
 }
 
 impl System {
-    pub(super) const fn name(self) -> &'static str {
+    pub(super) const DEFAULTS: [Self; 6] =
+        [Self::File, Self::SegmentsFile, Self::Redb, Self::Etcd, Self::PlainFlatfs, Self::PlainSegments];
+
+    /// For the program of release 0.6.0.
+    pub(super) const DEFAULTS_WITHOUT_FILE_LOG: [Self; 6] =
+        [Self::Redb, Self::Rocksdb, Self::Segments, Self::Etcd, Self::PlainFlatfs, Self::PlainSegments];
+
+    pub(super) const fn title(self) -> &'static str {
+        match self {
+            Self::File => "Flatfs, file log",
+            Self::SegmentsFile => "Segments, file log",
+            Self::Redb => "Flatfs, redb log",
+            Self::Rocksdb => "Flatfs, RocksDB log",
+            Self::Segments => "Segments, redb log",
+            Self::Etcd => "etcd",
+            Self::PlainFlatfs => "Flatfs without Raft",
+            Self::PlainSegments => "Segments without Raft",
+        }
+    }
+
+    /// Programs find the rows by these names, so they never change.
+    pub(super) const fn row_name(self) -> &'static str {
         match self {
             Self::Redb => "CidBlocks, redb log",
             Self::Rocksdb => "CidBlocks, RocksDB log",
             Self::Segments => "Blocks, segment store",
-            Self::Etcd => "etcd",
-            Self::PlainFlatfs => "Flatfs without Raft",
             Self::PlainSegments => "segments without Raft",
+            Self::File | Self::SegmentsFile | Self::Etcd | Self::PlainFlatfs => self.title(),
         }
     }
 
     /// The store and the log engine of `block_member`; `None` for etcd.
     pub(super) const fn parts(self) -> Option<(&'static str, Option<&'static str>)> {
         match self {
+            Self::File => Some(("flatfs", Some("file"))),
+            Self::SegmentsFile => Some(("cid-segments", Some("file"))),
             Self::Redb => Some(("flatfs", Some("redb"))),
             Self::Rocksdb => Some(("flatfs", Some("rocksdb"))),
             Self::Segments => Some(("segments", Some("redb"))),
@@ -43,12 +73,30 @@ impl System {
         }
     }
 
-    /// The same stores without Raft.
-    pub(super) const fn baseline(self) -> Option<Self> {
+    /// Whether this `block_member` has the store and the log. It checks their names before it prints its help.
+    pub(super) fn runs_with(self, program: &Path) -> bool {
+        self.parts().is_none_or(|(store, log)| {
+            let mut command = Command::new(program);
+            command.arg(format!("--store={store}")).args(log.map(|log| format!("--log={log}"))).arg("--help");
+            process::capture(&mut command).is_ok()
+        })
+    }
+
+    /// The same stores without Raft; `None` unless this is a replicated block store.
+    pub(super) const fn without_raft(self) -> Option<Self> {
         match self {
-            Self::Redb | Self::Rocksdb => Some(Self::PlainFlatfs),
-            Self::Segments => Some(Self::PlainSegments),
+            Self::File | Self::Redb | Self::Rocksdb => Some(Self::PlainFlatfs),
+            Self::SegmentsFile | Self::Segments => Some(Self::PlainSegments),
             Self::Etcd | Self::PlainFlatfs | Self::PlainSegments => None,
+        }
+    }
+
+    /// The system with the same store in a program that has no file log.
+    pub(super) const fn predecessor(self) -> Option<Self> {
+        match self {
+            Self::File => Some(Self::Redb),
+            Self::SegmentsFile => Some(Self::Segments),
+            Self::Redb | Self::Rocksdb | Self::Segments | Self::Etcd | Self::PlainFlatfs | Self::PlainSegments => None,
         }
     }
 }
