@@ -1,9 +1,13 @@
 //! A [`CidStore`] for any [`BlockStore`].
 
+mod label_file;
+
 use core::fmt;
+use std::io;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use blockraft_blocks::{Block, BlockStore, Lookup, Multihash};
+use blockraft_blocks::{Block, BlockStore, Lookup, Multihash, VouchedBlock};
 use bytes::Bytes;
 use cid::Cid;
 
@@ -14,15 +18,29 @@ use crate::cid_store::{CidStore, StoreResult};
 /// [your own state](crate::CidBlocks::with_state).
 ///
 /// All CIDs with the same multihash share one copy, and inline CIDs need none. A group of [`Blocks`](crate::Blocks) can't switch
-/// to it, since its list has no CIDs. The store keeps no [label](CidStore::set_owner), so its member recognises it by its blocks.
+/// to it, since its list has no CIDs.
+///
+/// The member hashes each block before a put and after a read. So a store that [keeps checksums](BlockStore::vouched) isn't asked
+/// to hash it again, and a direct call of this adapter may store or return bytes that don't match their CID.
 #[derive(Clone)]
-pub struct ByMultihash(Arc<dyn BlockStore>);
+pub struct ByMultihash {
+    store: Arc<dyn BlockStore>,
+    label_file: Option<PathBuf>,
+}
 
 impl ByMultihash {
     /// Wraps `store`. Keep a handle if you have to close it after the shutdown.
     #[must_use]
     pub const fn new(store: Arc<dyn BlockStore>) -> Self {
-        Self(store)
+        Self { store, label_file: None }
+    }
+
+    /// Keeps the store's [label](CidStore::set_owner) in this file. Without one, the member recognises the store by its blocks.
+    ///
+    /// The file's directory must exist, on the same volume as the blocks. The directory of a segment store is a good place.
+    #[must_use]
+    pub fn with_label_file(self, path: impl Into<PathBuf>) -> Self {
+        Self { label_file: Some(path.into()), ..self }
     }
 }
 
@@ -35,42 +53,72 @@ fn is_inline(cid: &Cid) -> bool {
     cid.hash().code() == IDENTITY
 }
 
+/// Keeps the kind of the error, by which the member recognises a full disk.
+fn label_failed(path: &Path, error: &io::Error) -> io::Error {
+    io::Error::new(error.kind(), format!("can't use the label file {}: {error}", path.display()))
+}
+
 impl CidStore for ByMultihash {
+    /// A [`BlockStore`] checks a present copy itself.
+    const PUTS_REPLACE_DAMAGED_COPIES: bool = true;
+
     async fn put_many(&self, blocks: &[(Cid, Bytes)]) -> StoreResult<()> {
         let stored = blocks.iter().filter(|(cid, _)| !is_inline(cid));
         let stored = stored.map(|(cid, bytes)| Ok((Multihash::try_from(cid.hash())?, bytes.clone())));
-        let blocks = Block::verify_many(stored.collect::<StoreResult<Vec<_>>>()?);
-        let blocks = blocks.into_iter().collect::<Result<Vec<Block>, _>>()?;
-        Ok(self.0.put_many(&blocks).await.map(drop)?)
+        let stored = stored.collect::<StoreResult<Vec<_>>>()?;
+        if let Some(store) = self.store.vouched() {
+            // If the bytes have changed in memory since their hash, the member notices that at a read, and repairs the copy.
+            let vouch = |(multihash, bytes)| VouchedBlock::under_other_checksum(multihash, bytes);
+            let blocks = Vec::from_iter(stored.into_iter().map(vouch));
+            return Ok(store.put_vouched(&blocks).await.map(drop)?);
+        }
+        let blocks = Block::verify_many(stored).into_iter().collect::<Result<Vec<Block>, _>>()?;
+        Ok(self.store.put_many(&blocks).await.map(drop)?)
     }
 
     async fn get(&self, cid: &Cid) -> StoreResult<Option<Bytes>> {
         let Some(multihash) = multihash_of(cid) else {
             return Ok(is_inline(cid).then(|| Bytes::copy_from_slice(cid.hash().digest())));
         };
-        Ok(match self.0.get(multihash).await? {
-            Lookup::Present(block) => Some(block.bytes().clone()),
+        if let Some(store) = self.store.vouched()
+            && let Some(block) = store.get_vouched(multihash).await?
+        {
+            return Ok(Some(block.bytes().clone()));
+        }
+        // After a wrong checksum, this read has the store record the damage, or finds that only the checksum is damaged.
+        Ok(match self.store.get(multihash).await? {
+            Lookup::Present(block) => Some(block.into_bytes()),
             Lookup::Absent | Lookup::Damaged => None,
         })
     }
 
     async fn has(&self, cid: &Cid) -> StoreResult<bool> {
         let Some(multihash) = multihash_of(cid) else { return Ok(is_inline(cid)) };
-        Ok(self.0.has(multihash).await?)
+        Ok(self.store.has(multihash).await?)
     }
 
     async fn delete_many(&self, cids: &[Cid]) -> StoreResult<()> {
-        Ok(self.0.delete_many(&Vec::from_iter(cids.iter().filter_map(multihash_of))).await.map(drop)?)
+        Ok(self.store.delete_many(&Vec::from_iter(cids.iter().filter_map(multihash_of))).await.map(drop)?)
     }
 
     /// The writes of a [`BlockStore`] are durable when they return.
     async fn flush(&self) -> StoreResult<()> {
         Ok(())
     }
+
+    async fn owner(&self) -> StoreResult<Option<String>> {
+        let Some(path) = &self.label_file else { return Ok(None) };
+        Ok(label_file::read(path).map_err(|error| label_failed(path, &error))?)
+    }
+
+    async fn set_owner(&self, label: &str) -> StoreResult<()> {
+        let Some(path) = &self.label_file else { return Ok(()) };
+        Ok(label_file::write(path, label).map_err(|error| label_failed(path, &error))?)
+    }
 }
 
 impl fmt::Debug for ByMultihash {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("ByMultihash").finish_non_exhaustive()
+        f.debug_struct("ByMultihash").field("label_file", &self.label_file).finish_non_exhaustive()
     }
 }

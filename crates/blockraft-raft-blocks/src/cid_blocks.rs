@@ -327,7 +327,8 @@ impl<S: CidStore> Backend for CidBackend<S> {
     }
 
     async fn put_logged(&self, blocks: &[(Cid, Bytes)]) -> io::Result<()> {
-        let Inspection { damaged, unreadable } = self.inspect(blocks).await;
+        let Inspection { damaged, unreadable } =
+            if S::PUTS_REPLACE_DAMAGED_COPIES { Inspection::default() } else { self.inspect(blocks).await };
         self.replace(blocks, damaged.into_iter().chain(unreadable.into_keys())).await
     }
 

@@ -15,6 +15,10 @@ pub type StoreResult<T> = Result<T, Box<dyn Error + Send + Sync>>;
 /// has its multihash. The store needn't verify hashes, and a batch needn't be atomic. Reads and flushes may run beside any other call.
 #[doc(alias = "BlockStore")]
 pub trait CidStore: Send + Sync + 'static {
+    /// Whether a put checks a present copy itself, so that the member needn't look for one first.
+    #[doc(hidden)]
+    const PUTS_REPLACE_DAMAGED_COPIES: bool = false;
+
     /// Stores verified blocks, some of which may be present already.
     ///
     /// If there is no space, return an [`std::io::Error`] of the kind `StorageFull`, or an error that has one as a source. The
@@ -72,6 +76,8 @@ pub trait CidStore: Send + Sync + 'static {
 
 /// Lets you keep a handle to the store.
 impl<S: CidStore> CidStore for Arc<S> {
+    const PUTS_REPLACE_DAMAGED_COPIES: bool = S::PUTS_REPLACE_DAMAGED_COPIES;
+
     async fn put_many(&self, blocks: &[(Cid, Bytes)]) -> StoreResult<()> {
         S::put_many(self, blocks).await
     }

@@ -1,0 +1,75 @@
+//! A file with the label of a store: one line of text.
+
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Read, Write};
+use std::path::Path;
+
+/// Returns [`DAMAGED`] for a damaged file, because a part of a label could look like the label of another group.
+pub(super) fn read(path: &Path) -> io::Result<Option<String>> {
+    let file = match File::open(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+        file => file?,
+    };
+    let mut bytes = Vec::new();
+    // The label, its line break, and one byte to notice that more follows.
+    file.take(LABEL_BYTES_MAX as u64 + 2).read_to_end(&mut bytes)?;
+    let line = str::from_utf8(&bytes).ok().and_then(|text| text.strip_suffix('\n'));
+    Ok(Some(line.filter(|label| is_valid(label)).unwrap_or(DAMAGED).to_owned()))
+}
+
+/// Replaces the file atomically and durably. It creates no directory, since a missing one may be an unmounted volume.
+pub(super) fn write(path: &Path, label: &str) -> io::Result<()> {
+    if !is_valid(label) {
+        let text = format!("a label must be one line of at most {LABEL_BYTES_MAX} bytes");
+        return Err(io::Error::new(ErrorKind::InvalidInput, text));
+    }
+    let mut temporary = path.as_os_str().to_owned();
+    temporary.push(".new");
+    let mut file = File::create(&temporary)?;
+    file.write_all(format!("{label}\n").as_bytes())?;
+    file.sync_all()?;
+    drop(file);
+    fs::rename(&temporary, path)?;
+    // Windows can't sync a directory. If the new label is lost, the member verifies every block.
+    if cfg!(unix) {
+        let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty());
+        File::open(directory.unwrap_or(Path::new(".")))?.sync_all()?;
+    }
+    Ok(())
+}
+
+fn is_valid(label: &str) -> bool {
+    label.len() <= LABEL_BYTES_MAX && !label.contains(['\n', '\0'])
+}
+
+const DAMAGED: &str = "damaged label";
+const LABEL_BYTES_MAX: usize = 1024;
+
+#[cfg(test)]
+mod tests {
+    use super::{DAMAGED, ErrorKind, LABEL_BYTES_MAX, fs, read, write};
+
+    #[test]
+    fn a_label_is_one_line_and_anything_else_is_damaged() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("OWNER");
+        assert_eq!(read(&path).unwrap(), None);
+        write(&path, "group 7").unwrap();
+        assert_eq!(fs::read(&path).unwrap(), b"group 7\n");
+        assert_eq!(write(&path, "two\nlines").unwrap_err().kind(), ErrorKind::InvalidInput);
+        assert_eq!(read(&path).unwrap().as_deref(), Some("group 7"));
+
+        let too_long = "x".repeat(LABEL_BYTES_MAX + 1) + "\n";
+        for bytes in [&b""[..], b"group", b"group\n7\n", b"gr\0\0p\n", b"\xff\n", too_long.as_bytes()] {
+            fs::write(&path, bytes).unwrap();
+            assert_eq!(read(&path).unwrap().as_deref(), Some(DAMAGED));
+        }
+    }
+
+    #[test]
+    fn a_missing_directory_is_not_created() {
+        let directory = tempfile::tempdir().unwrap();
+        let error = write(&directory.path().join("unmounted/OWNER"), "group 7").unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::NotFound);
+    }
+}
