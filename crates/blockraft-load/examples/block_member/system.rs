@@ -10,7 +10,7 @@ use blockraft_blocks::{Block, BlockStore, Lookup, Multihash};
 use blockraft_blocks_segment::SegmentStore;
 use blockraft_flatfs::Flatfs;
 use blockraft_raft::{App, NodeId, RaftNode};
-use blockraft_raft_blocks::{BlockNode, Blocks, Cid, CidBlocks, CidCommand, CidStore, Command};
+use blockraft_raft_blocks::{BlockNode, Blocks, ByMultihash, Cid, CidBlocks, CidCommand, CidStore, Command};
 use blockraft_table_redb::RedbTable;
 use blockraft_transport_quic::Quic;
 use bytes::Bytes;
@@ -43,13 +43,17 @@ pub(crate) struct Options {
 #[derive(Clone, Copy, ValueEnum)]
 enum Store {
     Flatfs,
+    /// The segment store. With a log, `Blocks` replicates it
     Segments,
+    /// The segment store, which `CidBlocks` replicates
+    CidSegments,
     /// A map in memory, which only the request `load` writes to
     KeyValue,
 }
 
 pub(crate) enum System {
     CidBlocks(RaftNode<CidBlocks<Flatfs>>),
+    CidSegments(RaftNode<CidBlocks<ByMultihash>>),
     Blocks(RaftNode<Blocks>),
     KeyValue(RaftNode<KeyValue>),
     Flatfs(Flatfs, mpsc::Sender<Put>),
@@ -71,6 +75,10 @@ impl System {
             (Store::Segments, Some(log)) => {
                 Self::Blocks(replicate(Blocks::on_disk(Arc::new(segments()?), list()?)?, log, &options).await?)
             }
+            (Store::CidSegments, Some(log)) => {
+                let store = ByMultihash::new(Arc::new(segments()?)).with_label_file(path.join("OWNER"));
+                Self::CidSegments(replicate(CidBlocks::on_disk(store, list()?)?, log, &options).await?)
+            }
             (Store::KeyValue, log) => {
                 let log = log.context("--store key-value needs --log")?;
                 Self::KeyValue(replicate(KeyValue::default(), log, &options).await?)
@@ -81,7 +89,7 @@ impl System {
                 thread::spawn(move || runtime.block_on(write_and_flush(written, puts)));
                 Self::Flatfs(store, sender)
             }
-            (Store::Segments, None) => Self::Segments(segments()?),
+            (Store::Segments | Store::CidSegments, None) => Self::Segments(segments()?),
         })
     }
 
@@ -89,6 +97,9 @@ impl System {
     pub(crate) async fn put(&self, multihash: Multihash, bytes: Bytes) -> Result<()> {
         match self {
             Self::CidBlocks(node) => {
+                node.append_entry(CidCommand::put(raw_cid(multihash)?, bytes)?).await?;
+            }
+            Self::CidSegments(node) => {
                 node.append_entry(CidCommand::put(raw_cid(multihash)?, bytes)?).await?;
             }
             Self::Blocks(node) => {
@@ -112,6 +123,7 @@ impl System {
     pub(crate) async fn get(&self, multihash: Multihash) -> Result<Option<Bytes>> {
         let block = match self {
             Self::CidBlocks(node) => return Ok(node.get(&raw_cid(multihash)?).await?),
+            Self::CidSegments(node) => return Ok(node.get(&raw_cid(multihash)?).await?),
             Self::Blocks(node) => node.read(|blocks| blocks.fetch(multihash)).await?.await?,
             Self::KeyValue(_) => bail!(NO_BLOCKS),
             Self::Flatfs(store, _) => {
