@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use anyhow::{Result, bail};
+use blockraft_log_file::FileLog;
 use blockraft_log_redb::RedbLog;
 use blockraft_log_rocksdb::RocksLog;
 use blockraft_raft::{App, Builder, NodeId, RaftNode};
@@ -10,6 +11,7 @@ use clap::ValueEnum;
 
 #[derive(Clone, Copy, ValueEnum)]
 pub(crate) enum Log {
+    File,
     Redb,
     Rocksdb,
 }
@@ -18,6 +20,7 @@ impl Log {
     /// Starts a durable member with this log.
     pub(crate) async fn start<A: App>(self, builder: Builder<A>, directory: PathBuf) -> Result<RaftNode<A>> {
         let builder = match self {
+            Self::File => builder.on_disk(directory, FileLog::opener()),
             Self::Redb => builder.on_disk(directory, RedbLog::opener()),
             Self::Rocksdb => builder.on_disk(directory, RocksLog::opener()),
         };

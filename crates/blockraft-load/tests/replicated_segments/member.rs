@@ -7,7 +7,7 @@ use std::time::Duration;
 use blockraft_blocks::BlockStore;
 use blockraft_blocks_segment::{Options, SegmentStore};
 use blockraft_log::{FaultyLog, LogFaults};
-use blockraft_log_redb::RedbLog;
+use blockraft_log_file::FileLog;
 use blockraft_raft::{App, Network, NodeId, RaftConfig, RaftNode};
 use blockraft_raft_blocks::{ByMultihash, CidBlocks};
 use blockraft_table_redb::RedbTable;
@@ -37,7 +37,7 @@ pub(crate) async fn start<A: App>(id: u64, app: A, directory: &Path, network: &N
         .with_request_timeout(WATCHDOG);
     let members = Vec::from_iter((1..=id).map(|id| format!("{id}=host:{id}")));
     let builder = RaftNode::builder(NodeId(id), app).members(members.join(",")).config(config);
-    let builder = builder.on_disk(directory.join("raft"), |path| Ok(FaultyLog::new(RedbLog::open(path)?, log)));
+    let builder = builder.on_disk(directory.join("raft"), |path| Ok(FaultyLog::new(FileLog::open(path)?, log)));
     builder.transport(network.clone()).start().await.unwrap()
 }
 
