@@ -99,8 +99,11 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
         bytes: Bytes,
         before_raft: impl Fn(NodeId, &Message, &[Bytes]),
     ) -> Result<(), frame::DecodeError> {
-        for message in raft::decode(bytes)? {
+        for mut message in raft::decode(bytes)? {
             if message.group == self.shared.group {
+                if let Some(forwarded) = &self.shared.rollback_guard.forwarded {
+                    forwarded.fill_in(&mut message);
+                }
                 self.shared.rollback_guard.heard(from, &message.message, &self.shared.memberships.borrow().membership);
                 if self.shared.rollback_guard.may_talk(from.node) {
                     before_raft(from.node, &message.message, &message.bodies);

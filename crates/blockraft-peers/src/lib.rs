@@ -25,6 +25,7 @@ mod addresses;
 mod answer_time;
 mod conditions;
 mod desk;
+mod forwarded_bodies;
 mod inbox;
 mod index_rounds;
 mod leader_transfer;

@@ -145,6 +145,7 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
         let shared = &self.shared;
         let ticket = self.ticket();
         let mut asked = shared.forwards.wait((ticket.counter, leader));
+        let _held = shared.rollback_guard.forwarded.as_ref().and_then(|bodies| bodies.sent(ticket.counter, &commands));
         let question = NodeMessage::Forward(Forward { group: shared.group, ticket, term, commands });
         let parts = &shared.rollback_guard.parts;
         if !node::encode(&question).is_ok_and(|frame| parts.send(leader, PartKind::Forward, term, frame).is_ok()) {

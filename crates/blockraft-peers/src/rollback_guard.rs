@@ -24,6 +24,7 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::time::{Instant, sleep_until};
 use tracing::debug;
 
+use crate::forwarded_bodies::ForwardedBodies;
 use crate::heard_starts::HeardStarts;
 use crate::parts::{PART_BYTES, PartKind, Parts};
 use crate::removal_fence::RemovalFence;
@@ -35,6 +36,8 @@ pub struct RollbackGuard {
     pub(crate) own: Peer,
     pub(crate) group: GroupId,
     pub(crate) parts: Parts,
+    /// `None` sends every entry with its body.
+    pub(crate) forwarded: Option<Arc<ForwardedBodies>>,
     pub(crate) fence: Arc<RemovalFence>,
     check: Mutex<RollbackCheck>,
     marks: Mutex<HighWaterMarks>,
@@ -58,7 +61,8 @@ impl RollbackGuard {
         let check = Mutex::new(RollbackCheck::new(own.node, HighWaterMark::of_log(log), others));
         let parts = Parts::new(Arc::clone(&transport), group);
         let fence = Arc::new(RemovalFence::new(own.node, in_force.clone(), &transport));
-        Self { transport, own, group, parts, fence, check, marks: Mutex::new(marks), starts: Arc::default() }
+        let marks = Mutex::new(marks);
+        Self { transport, own, group, parts, forwarded: None, fence, check, marks, starts: Arc::default() }
     }
 
     /// Sends large appends and forwards in parts to peers with at least this wire version, so that they cause no
@@ -66,6 +70,14 @@ impl RollbackGuard {
     #[must_use]
     pub const fn with_parts_since(mut self, wire_version: u16) -> Self {
         self.parts.since = Some(wire_version);
+        self
+    }
+
+    /// Doesn't send a large forwarded batch back to its sender, if that peer has at least this wire version.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_omitted_bodies_since(mut self, wire_version: u16) -> Self {
+        self.forwarded = Some(Arc::new(ForwardedBodies::new(wire_version)));
         self
     }
 
@@ -230,7 +242,10 @@ impl Outbox for GuardedOutbox {
         if !self.rollback_guard.may_talk(to) {
             return Dispatch::Dropped;
         }
-        let whole = RaftMessage { group, message, bodies };
+        let mut whole = RaftMessage { group, message, bodies };
+        if let Some(forwarded) = &self.rollback_guard.forwarded {
+            forwarded.omit(to, &mut whole, || self.rollback_guard.transport.wire_version(to));
+        }
         // Only appends have bodies. The inner outbox shortens an append that fits no frame.
         if PART_BYTES < whole.bodies.iter().map(Bytes::len).sum()
             && let Ok(frame) = raft::encode(core::slice::from_ref(&whole))

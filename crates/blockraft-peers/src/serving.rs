@@ -15,6 +15,7 @@ use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
+use crate::forwarded_bodies::Received;
 use crate::removal_fence::RemovalFence;
 use crate::requests::{FENCED, READ_INDEX_TIMEOUT, Requests, begin_change, send_frame};
 
@@ -55,12 +56,15 @@ pub struct Forwarded {
     ticket: RemoteTicket,
     transport: Arc<dyn Transport>,
     fence: Arc<RemovalFence>,
+    received: Option<Received>,
     _permit: OwnedSemaphorePermit,
 }
 
 impl Forwarded {
     /// Sends the answer, which may be lost. A node that was fenced meanwhile doesn't confirm a commit.
     pub fn answer(self, result: ForwardResult) {
+        // The sender holds the batch only until the answer arrives.
+        drop(self.received);
         let is_withheld = matches!(result, ForwardResult::Committed { .. }) && self.fence.is_up();
         let result = if is_withheld { ForwardResult::Unknown } else { result };
         let reply = NodeMessage::ForwardReply(ForwardReply { group: self.group, ticket: self.ticket, result });
@@ -80,7 +84,10 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
         let refusal = NodeMessage::ForwardReply(ForwardReply { group, ticket, result });
         let permit = self.admit(&self.shared.serving_forwards, from, &refusal)?;
         let transport = Arc::clone(&self.shared.transport);
-        Some(Work::Forward(Forwarded { term, commands, from, group, ticket, transport, fence, _permit: permit }))
+        let received =
+            self.shared.rollback_guard.forwarded.as_ref().and_then(|bodies| bodies.received(from, &commands));
+        let forwarded = Forwarded { term, commands, from, group, ticket, transport, fence, received, _permit: permit };
+        Some(Work::Forward(forwarded))
     }
 
     pub(crate) fn serve_read_index(

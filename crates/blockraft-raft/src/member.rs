@@ -101,7 +101,7 @@ impl<A: App> Member<A> {
         }
         set_addresses(self.own.node, &in_force, self.transport.as_ref(), &self.listed_ids());
         let guard = RollbackGuard::new(self.own, GROUP, self.transport(), &log_state, &in_force, marks);
-        let guard = Arc::new(guard.with_parts_since(PARTS_SINCE));
+        let guard = Arc::new(guard.with_parts_since(PARTS_SINCE).with_omitted_bodies_since(OMITTED_BODIES_SINCE));
         self.known.judge_starts_by(guard.starts());
         // Weak, because the fence outlives this task, and the files hold the directory's lock.
         let files = Arc::downgrade(&self.files);
@@ -420,6 +420,9 @@ const ASKER_STATE_SINCE: u16 = 1;
 
 /// Since this version, large appends and forwards may be sent in parts.
 const PARTS_SINCE: u16 = 2;
+
+/// Since this version, a member fills in the bodies of the entries that it has forwarded.
+const OMITTED_BODIES_SINCE: u16 = 5;
 
 /// How often the deadlines of commands are checked. A timer for each command would cost more than the command.
 const EXPIRY_INTERVAL: Duration = Duration::from_millis(100);

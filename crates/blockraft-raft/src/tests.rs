@@ -11,6 +11,7 @@ mod comparisons;
 mod databases;
 mod directories;
 mod formats;
+mod forwards;
 mod group;
 mod journal;
 mod link;

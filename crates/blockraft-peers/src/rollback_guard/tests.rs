@@ -33,7 +33,17 @@ fn starting<const N: usize>(transport: Arc<dyn Transport>, node: u64, others: [u
     let marks = Mutex::new(HighWaterMarks::default());
     let parts = Parts::new(Arc::clone(&transport), GroupId(0));
     let fence = Arc::new(RemovalFence::new(own.node, Membership::default(), &transport));
-    RollbackGuard { transport, own, group: GroupId(0), parts, fence, check, marks, starts: Arc::default() }
+    RollbackGuard {
+        transport,
+        own,
+        group: GroupId(0),
+        parts,
+        forwarded: None,
+        fence,
+        check,
+        marks,
+        starts: Arc::default(),
+    }
 }
 
 /// Node 2 answers with `remembered`, but loses the first question.

@@ -1,0 +1,133 @@
+//! Keeps a forwarded batch from travelling back to the member that sent it.
+//!
+//! The sender holds a batch while it waits for the response. Meanwhile, the leader omits that body from its first append of
+//! the entry to the sender. The head of such an entry states a length of zero, but keeps its digest, by which the sender finds
+//! the body. The driver then verifies the entry like any other.
+//!
+//! A body is omitted only once, so every repetition is complete. A sender that no longer has it turns the append into a
+//! probe for the append's last entry. It refuses that probe, and the leader repeats the entries at once.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use blockraft_frames::raft::RaftMessage;
+use blockraft_types::{BodyDigest, EntryHead, EntryKind, Message, NodeId};
+use bytes::Bytes;
+use parking_lot::Mutex;
+use tracing::debug;
+
+/// The bodies of open forwards, which share their memory with those forwards.
+#[derive(Debug)]
+pub(crate) struct ForwardedBodies {
+    /// The first wire version that fills in omitted bodies.
+    since: u16,
+    /// This member's forwards, by the counters of their tickets.
+    sent: Mutex<BTreeMap<u64, (BodyDigest, Bytes)>>,
+    /// The forwards of other members that no append to their senders has contained yet.
+    received: Mutex<BTreeSet<Origin>>,
+}
+
+/// The sender of a body, and the body's place in memory, which an entry keeps until the log is read from disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Origin {
+    sender: NodeId,
+    address: usize,
+    length: usize,
+}
+
+/// While it exists, this member can fill in a body.
+#[derive(Debug)]
+pub(crate) struct Sent<'a> {
+    bodies: &'a ForwardedBodies,
+    counter: u64,
+}
+
+/// While it exists, the leader may omit a body.
+#[derive(Debug)]
+pub(crate) struct Received {
+    bodies: Arc<ForwardedBodies>,
+    sender: NodeId,
+    /// Keeps other bytes from getting the same address.
+    body: Bytes,
+}
+
+impl ForwardedBodies {
+    pub(crate) fn new(since: u16) -> Self {
+        Self { since, sent: Mutex::default(), received: Mutex::default() }
+    }
+
+    /// Records a batch that this member is about to forward, unless it is small.
+    pub(crate) fn sent(&self, counter: u64, body: &Bytes) -> Option<Sent<'_>> {
+        (OMITTED_BYTES_MIN <= body.len()).then(|| {
+            let digest = BodyDigest::of(body);
+            self.sent.lock().insert(counter, (digest, body.clone()));
+            Sent { bodies: self, counter }
+        })
+    }
+
+    /// Records a batch that `sender` has forwarded, unless it is small.
+    pub(crate) fn received(self: &Arc<Self>, sender: NodeId, body: &Bytes) -> Option<Received> {
+        (OMITTED_BYTES_MIN <= body.len()).then(|| {
+            self.received.lock().insert(Origin::of(sender, body));
+            Received { bodies: Arc::clone(self), sender, body: body.clone() }
+        })
+    }
+
+    /// Omits the bodies that `to` has forwarded from an append to it. `wire_version` is that of `to`.
+    pub(crate) fn omit(&self, to: NodeId, message: &mut RaftMessage, wire_version: impl Fn() -> u16) {
+        let Message::AppendEntries(append) = &mut message.message else { return };
+        for (head, body) in append.heads.iter_mut().zip(&mut message.bodies) {
+            let is_forwarded = OMITTED_BYTES_MIN <= body.len() && self.received.lock().remove(&Origin::of(to, body));
+            if is_forwarded && self.since <= wire_version() {
+                head.body_bytes = 0;
+                body.clear();
+            }
+        }
+    }
+
+    /// Fills in the omitted bodies of an append, or turns it into a probe if one of them is gone.
+    pub(crate) fn fill_in(&self, message: &mut RaftMessage) {
+        let Message::AppendEntries(append) = &mut message.message else { return };
+        let entries = append.heads.iter_mut().zip(&mut message.bodies);
+        let filled = entries.filter(|(head, _)| is_omitted(head)).try_for_each(|(head, body)| {
+            *body = self.sent.lock().values().find(|(digest, _)| *digest == head.body_digest)?.1.clone();
+            head.body_bytes = body.len().try_into().ok()?;
+            Some(())
+        });
+        if let (None, Some(last)) = (filled, append.heads.last()) {
+            debug!(last = last.position.index.0, "missed_forwarded_body");
+            append.prev = last.position;
+            append.prev_chain = last.chain;
+            append.heads.clear();
+            message.bodies.clear();
+        }
+    }
+}
+
+fn is_omitted(head: &EntryHead) -> bool {
+    head.body_bytes == 0 && head.kind == EntryKind::Command && head.body_digest != BodyDigest::of(&[])
+}
+
+impl Origin {
+    fn of(sender: NodeId, body: &Bytes) -> Self {
+        Self { sender, address: body.as_ptr().addr(), length: body.len() }
+    }
+}
+
+impl Drop for Sent<'_> {
+    fn drop(&mut self) {
+        self.bodies.sent.lock().remove(&self.counter);
+    }
+}
+
+impl Drop for Received {
+    fn drop(&mut self) {
+        self.bodies.received.lock().remove(&Origin::of(self.sender, &self.body));
+    }
+}
+
+/// A smaller body usually shares a packet with its head.
+const OMITTED_BYTES_MIN: usize = 1 << 10;
+
+#[cfg(test)]
+mod tests;
