@@ -222,8 +222,14 @@ pub struct RecallReply {
 /// # Errors
 /// A frame beyond [`CONTROL_FRAME_BYTES_MAX`](crate::kind::CONTROL_FRAME_BYTES_MAX).
 pub fn encode(message: &NodeMessage) -> Result<Bytes, EncodeError> {
+    encode_frame(message).map(frame::Frame::into_contiguous)
+}
+
+/// As [`encode`], without copying the body.
+#[doc(hidden)]
+pub fn encode_frame(message: &NodeMessage) -> Result<frame::Frame, EncodeError> {
     let (header, body) = WireNodeMessage::split(message);
-    frame::encode(Kind::Node, &header, Vec::from_iter(body)).map(frame::Frame::into_contiguous)
+    frame::encode(Kind::Node, &header, Vec::from_iter(body))
 }
 
 /// Reads a frame; commands and outcomes are slices of it.

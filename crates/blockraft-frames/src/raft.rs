@@ -15,7 +15,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::budget::Budget;
-use crate::frame::{self, DecodeError, EncodeError};
+use crate::frame::{self, DecodeError, EncodeError, Frame};
 use crate::header::{BodyReader, HeaderReader};
 use crate::kind::Kind;
 
@@ -46,6 +46,12 @@ impl RaftMessage {
 /// [`CONTROL_FRAME_BYTES_MAX`](crate::kind::CONTROL_FRAME_BYTES_MAX), or a frame that no reader would accept: the
 /// limit is about 90 small memberships in a row.
 pub fn encode(messages: &[RaftMessage]) -> Result<Bytes, EncodeError> {
+    encode_frame(messages).map(Frame::into_contiguous)
+}
+
+/// As [`encode`], without copying the bodies.
+#[doc(hidden)]
+pub fn encode_frame(messages: &[RaftMessage]) -> Result<Frame, EncodeError> {
     let serialise = |source| EncodeError::Header { kind: Kind::Raft, source };
     frame::at_most("messages", messages.len(), MESSAGES_MAX)?;
     frame::at_most("heads", messages.iter().map(|message| heads_of(&message.message).len()).sum(), HEADS_MAX)?;
@@ -64,8 +70,8 @@ pub fn encode(messages: &[RaftMessage]) -> Result<Bytes, EncodeError> {
         }
         bodies.extend(own.iter().cloned());
     }
-    let frame = frame::seal(Kind::Raft, header, bodies)?.into_contiguous();
-    let mut budget = Budget::of_frame(Kind::Raft, frame.len());
+    let frame = frame::seal(Kind::Raft, header, bodies)?;
+    let mut budget = Budget::of_frame(Kind::Raft, frame.frame_bytes());
     budget
         .charge_vec::<RaftMessage>(messages.len())
         .and_then(|()| {
@@ -74,7 +80,7 @@ pub fn encode(messages: &[RaftMessage]) -> Result<Bytes, EncodeError> {
                 heads.iter().try_for_each(|head| charge_head(head, &mut budget))
             })
         })
-        .map_err(|_| EncodeError::Memory { kind: Kind::Raft, frame_bytes: frame.len() as u64 })?;
+        .map_err(|_| EncodeError::Memory { kind: Kind::Raft, frame_bytes: frame.frame_bytes() as u64 })?;
     Ok(frame)
 }
 

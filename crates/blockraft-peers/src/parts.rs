@@ -16,6 +16,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use blockraft_driver::Transit;
+use blockraft_frames::Frame;
 use blockraft_frames::kind::CONTROL_FRAME_BYTES_MAX;
 use blockraft_transport::{SendError, Transport};
 use blockraft_types::{GroupId, NodeId, Term};
@@ -85,11 +86,13 @@ impl Parts {
     }
 
     /// Queues a frame, in parts if it is large and the peer reads them. After an error the frame never arrives.
-    pub(crate) fn send(&self, to: NodeId, kind: PartKind, term: Term, frame: Bytes) -> Result<(), SendError> {
-        if frame.len() <= PART_BYTES || self.since.is_none_or(|since| self.transport.wire_version(to) < since) {
-            return self.transport.send(to, frame);
+    ///
+    /// The encoder has checked the frame's size. Its bodies are copied once, directly into the parts.
+    pub(crate) fn send(&self, to: NodeId, kind: PartKind, term: Term, frame: Frame) -> Result<(), SendError> {
+        let length = frame.frame_bytes();
+        if length <= PART_BYTES || self.since.is_none_or(|since| self.transport.wire_version(to) < since) {
+            return self.transport.send(to, frame.into_contiguous());
         }
-        SendError::check_size(&frame)?;
         // Otherwise retries could keep the queue full of incomplete frames.
         let size = match self.links.lock().entry(to).or_default() {
             link if link.is_draining() => return Err(SendError::QueueFull { peer: to }),
@@ -97,11 +100,10 @@ impl Parts {
         };
         let mut number = self.number.lock();
         *number = number.wrapping_add(1);
-        let header = Header { kind, group: self.group, term, number: *number, offset: 0, length: frame.len() as u32 };
-        let mut parts = (0..).step_by(size).zip(frame.chunks(size));
-        let sent = parts.try_for_each(|(offset, part)| {
-            self.transport.send(to, Header { offset, ..header }.encode(part)).map_err(|error| (offset, error))
-        });
+        let header = Header { kind, group: self.group, term, number: *number, offset: 0, length: length as u32 };
+        let sent = header
+            .split(&frame, size)
+            .try_for_each(|(offset, part)| self.transport.send(to, part).map_err(|error| (offset, error)));
         self.links.lock().entry(to).or_default().record(sent.as_ref().err().map(|(offset, _)| *offset));
         sent.map_err(|(_, error)| error)
     }
@@ -134,7 +136,8 @@ impl Parts {
         let frame = link.arriving.take_if(|_| end == header.length).map(|complete| complete.bytes.into());
         drop(links);
         if is_slow {
-            let _more_follow = self.transport.send(from, Header { kind: PartKind::Receipt, ..header }.encode(&[]));
+            let _more_follow =
+                self.transport.send(from, Header { kind: PartKind::Receipt, ..header }.with_capacity(0).into());
         }
         Some(Arrival { progress: is_slow.then_some((header.term, transit)), frame })
     }
@@ -173,8 +176,29 @@ impl Link {
 }
 
 impl Header {
-    fn encode(self, part: &[u8]) -> Bytes {
-        let mut bytes = Vec::with_capacity(HEADER_BYTES + part.len());
+    /// The encoded parts of `frame` with their offsets. Each but the last has `size` bytes of the frame.
+    fn split(self, frame: &Frame, size: usize) -> impl Iterator<Item = (u32, Bytes)> {
+        let mut bodies = frame.bodies.iter();
+        let mut rest = frame.head.as_ref();
+        (0..self.length).step_by(size).map(move |offset| {
+            let mut missing = size.min((self.length - offset) as usize);
+            let mut part = Self { offset, ..self }.with_capacity(missing);
+            loop {
+                let (taken, later) = rest.split_at(missing.min(rest.len()));
+                part.put_slice(taken);
+                missing -= taken.len();
+                rest = later;
+                match if missing == 0 { None } else { bodies.next() } {
+                    Some(body) => rest = body,
+                    None => return (offset, part.into()),
+                }
+            }
+        })
+    }
+
+    /// The encoded header, with capacity for a part of so many bytes.
+    fn with_capacity(self, part_bytes: usize) -> Vec<u8> {
+        let mut bytes = Vec::with_capacity(HEADER_BYTES + part_bytes);
         bytes.put_slice(MAGIC);
         bytes.put_u8(self.kind as u8);
         bytes.put_u32_le(self.group.0);
@@ -182,8 +206,7 @@ impl Header {
         bytes.put_u32_le(self.number);
         bytes.put_u32_le(self.offset);
         bytes.put_u32_le(self.length);
-        bytes.put_slice(part);
-        bytes.into()
+        bytes
     }
 
     fn decode(bytes: &mut &[u8]) -> Option<Self> {

@@ -148,7 +148,8 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
         let _held = shared.rollback_guard.forwarded.as_ref().and_then(|bodies| bodies.sent(ticket.counter, &commands));
         let question = NodeMessage::Forward(Forward { group: shared.group, ticket, term, commands });
         let parts = &shared.rollback_guard.parts;
-        if !node::encode(&question).is_ok_and(|frame| parts.send(leader, PartKind::Forward, term, frame).is_ok()) {
+        if !node::encode_frame(&question).is_ok_and(|frame| parts.send(leader, PartKind::Forward, term, frame).is_ok())
+        {
             debug!(peer = leader.0, "node_message_dropped");
             return Ok(ForwardResult::NotProposed { reason: NotProposed::NotLeader, leader: Some(leader) });
         }

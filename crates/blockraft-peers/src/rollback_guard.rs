@@ -248,7 +248,7 @@ impl Outbox for GuardedOutbox {
         }
         // Only appends have bodies. The inner outbox shortens an append that fits no frame.
         if PART_BYTES < whole.bodies.iter().map(Bytes::len).sum()
-            && let Ok(frame) = raft::encode(core::slice::from_ref(&whole))
+            && let Ok(frame) = raft::encode_frame(core::slice::from_ref(&whole))
         {
             let sent = self.rollback_guard.parts.send(to, PartKind::Append, whole.message.term(), frame);
             return sent.map_or(Dispatch::Dropped, |()| Dispatch::Queued);

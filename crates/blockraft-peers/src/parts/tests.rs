@@ -6,12 +6,23 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_driver::Transit;
+use blockraft_frames::Frame;
 use blockraft_transport::{Incoming, Network, Peer, SendError, Transport};
 use blockraft_types::{BootNonce, GroupId, Incarnation, NodeId, Term};
 use bytes::Bytes;
 use tokio::time::{advance, timeout};
 
 use super::{Arrival, DRAINED_AFTER, Header, MAGIC, PART_BYTES, PartKind, Parts, REPORT_INTERVAL};
+
+impl Header {
+    fn encode(self, part: &[u8]) -> Bytes {
+        [&self.with_capacity(0), part].concat().into()
+    }
+}
+
+fn whole(head: Bytes) -> Frame {
+    Frame { head, bodies: Vec::new() }
+}
 
 fn pair() -> [Parts; 2] {
     let network = Network::new();
@@ -44,13 +55,25 @@ fn parts_keep_their_golden_bytes() {
     }
 }
 
+#[test]
+fn parts_do_not_depend_on_where_the_bodies_of_their_frame_end() {
+    let bodies = ["", "d", "", "", "efghijk", "lm", ""].map(Bytes::from).into();
+    let frame = Frame { head: "abc".into(), bodies };
+    let (header, bytes) = (Header { length: 13, ..HEADER }, frame.clone().into_contiguous());
+    for size in 1..=14 {
+        let chunks = (0..).step_by(size).zip(bytes.chunks(size));
+        let expected = chunks.map(|(offset, chunk)| (offset, Header { offset, ..header }.encode(chunk)));
+        assert_eq!(Vec::from_iter(header.split(&frame, size)), Vec::from_iter(expected), "{size}");
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn only_a_frame_that_arrives_slowly_is_reported_at_both_ends() {
     let [sender, receiver] = pair();
     let frame: Bytes = (0..251).cycle().take(PART_BYTES + 1).collect();
     for pause in [Duration::ZERO, REPORT_INTERVAL] {
         let report = |transit| (!pause.is_zero()).then_some((Term(5), transit));
-        sender.send(RECEIVER, PartKind::Forward, Term(5), frame.clone()).unwrap();
+        sender.send(RECEIVER, PartKind::Forward, Term(5), whole(frame.clone())).unwrap();
         let [first, last] = queued(&receiver).await.try_into().unwrap();
         assert_eq!(take(&receiver, SENDER, &first), Some(Arrival::default()));
         advance(pause).await;
@@ -87,7 +110,7 @@ async fn parts_that_do_not_continue_the_frame_are_ignored() {
 #[tokio::test(start_paused = true)]
 async fn a_slow_queue_that_overflowed_takes_no_large_frame_until_it_has_drained() {
     let [sender, receiver] = pair();
-    let send = |bytes| sender.send(RECEIVER, PartKind::Append, Term(5), vec![0; bytes].into());
+    let send = |bytes| sender.send(RECEIVER, PartKind::Append, Term(5), whole(vec![0; bytes].into()));
     while send(1 << 20).is_ok() {}
     queued(&receiver).await;
     take(&sender, RECEIVER, &Header { kind: PartKind::Receipt, ..HEADER }.encode(&[])).unwrap();
