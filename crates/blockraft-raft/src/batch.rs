@@ -59,10 +59,12 @@ pub(crate) fn as_marker(entry: &Entry) -> Option<(NodeId, u64)> {
 }
 
 /// The encoded commands of one call, which always share a batch.
-#[derive(Default)]
 pub(crate) struct Call {
+    /// [`PREFIX_BYTES_MAX`] spare bytes, and then the commands.
     pub(crate) bytes: Vec<u8>,
-    /// Where each command but the first begins.
+    /// Takes the place of `bytes` once a batch shares them.
+    pub(crate) shared: Option<Bytes>,
+    /// Where in `bytes` each command but the first begins.
     pub(crate) splits: Vec<usize>,
     /// The commands that the application wants back, by their places in the call.
     pub(crate) originals: Vec<(usize, OriginalCommand)>,
@@ -70,15 +72,41 @@ pub(crate) struct Call {
 }
 
 impl Call {
+    /// A call to whose `bytes` the first command is still to be appended.
+    pub(crate) fn new() -> Self {
+        let mut bytes = Vec::with_capacity(PREFIX_BYTES_MAX + 64);
+        bytes.resize(PREFIX_BYTES_MAX, 0);
+        Self { bytes, shared: None, splits: Vec::new(), originals: Vec::new(), adds_blocks: false }
+    }
+
+    /// What [`encode`] returns for this call alone, without a copy of the command.
+    ///
+    /// `None` if the call has several commands, if an earlier batch shares its bytes, or if the entry would keep much unused
+    /// memory.
+    pub(crate) fn share_as_batch(&mut self, id: BatchId) -> Option<Bytes> {
+        let is_compact = self.bytes.capacity() - self.bytes.len() <= self.bytes.len() / 8;
+        if !self.splits.is_empty() || self.shared.is_some() || !is_compact {
+            return None;
+        }
+        let header = encode(id, core::iter::empty());
+        let length = self.size() as u32;
+        let start = HEADER_BYTES_MAX.checked_sub(header.len())?;
+        self.bytes.get_mut(start..HEADER_BYTES_MAX)?.copy_from_slice(&header);
+        self.bytes.get_mut(HEADER_BYTES_MAX..PREFIX_BYTES_MAX)?.copy_from_slice(&length.to_le_bytes());
+        Some(self.shared.insert(core::mem::take(&mut self.bytes).into()).slice(start..))
+    }
+
     pub(crate) fn commands(&self) -> impl Iterator<Item = &[u8]> + Clone {
         let splits = self.splits.iter().copied();
-        let ranges = [0].into_iter().chain(splits.clone()).zip(splits.chain([self.bytes.len()]));
-        ranges.filter_map(|(start, end)| self.bytes.get(start..end))
+        let bytes = self.shared.as_deref().unwrap_or(&self.bytes);
+        let ranges = [PREFIX_BYTES_MAX].into_iter().chain(splits.clone()).zip(splits.chain([bytes.len()]));
+        ranges.filter_map(|(start, end)| bytes.get(start..end))
     }
 
     /// What counts against [`COMMAND_BYTES_MAX`].
     pub(crate) const fn size(&self) -> usize {
-        self.bytes.len() + 4 * self.splits.len()
+        let bytes = if let Some(shared) = &self.shared { shared.len() } else { self.bytes.len() };
+        bytes - PREFIX_BYTES_MAX + 4 * self.splits.len()
     }
 }
 
@@ -87,3 +115,38 @@ pub const COMMAND_BYTES_MAX: usize = (4 << 20) - 64;
 
 const VERSION: u8 = 1;
 const HEADER_BYTES_MAX: usize = 31;
+
+/// What precedes the first command of a batch: the header, and the command's length.
+const PREFIX_BYTES_MAX: usize = HEADER_BYTES_MAX + 4;
+
+#[cfg(test)]
+mod tests {
+    use super::{BatchId, BootNonce, Call, NodeId, Sequence, encode};
+
+    #[test]
+    fn a_lone_command_shares_its_memory_with_its_first_batch_only() {
+        for number in [1, u64::MAX] {
+            let id = BatchId { node: NodeId(number), boot: BootNonce(number), sequence: Sequence(number) };
+            let command = [7; 1_000];
+            let mut call = Call::new();
+            call.bytes.extend_from_slice(&command);
+            let end = call.bytes.as_ptr_range().end;
+            let batch = call.share_as_batch(id).unwrap();
+            assert_eq!(batch, encode(id, [command.as_slice()].into_iter()));
+            assert_eq!(batch.as_ptr_range().end, end);
+            assert_eq!(call.share_as_batch(BatchId { sequence: Sequence(2), ..id }), None);
+            assert_eq!((call.size(), encode(id, call.commands())), (command.len(), batch));
+        }
+    }
+
+    #[test]
+    fn several_commands_and_oversized_buffers_are_not_shared() {
+        let id = BatchId { node: NodeId(1), boot: BootNonce(1), sequence: Sequence(1) };
+        let [mut several, mut oversized] = [Call::new(), Call::new()];
+        several.bytes.extend_from_slice(&[7; 1_000]);
+        several.splits.push(500);
+        oversized.bytes.reserve(2_000);
+        oversized.bytes.extend_from_slice(&[7; 1_000]);
+        assert_eq!((several.share_as_batch(id), oversized.share_as_batch(id)), (None, None));
+    }
+}

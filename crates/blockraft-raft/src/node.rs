@@ -377,7 +377,7 @@ fn encode_call<A: App>(
         };
         bytes.map(|bytes| Call { bytes, ..call }).map_err(|error| ErrorKind::Invalid.saying(error))
     };
-    let mut call = append(Call { bytes: Vec::with_capacity(64), ..Call::default() }, first)?;
+    let mut call = append(Call::new(), first)?;
     let mut needs = Needs::default().and(external, first);
     while call.size() <= COMMAND_BYTES_MAX {
         let Some(command) = later.next() else {

@@ -180,7 +180,9 @@ impl<R> Writes<R> {
         all.admission.began(&window, amount.commands, now);
         let sequence = all.newest.plus(1);
         let id = BatchId { node: self.own.node, boot: self.own.boot, sequence };
-        let body = batch::encode(id, commands.iter().flat_map(|command| command.call.commands()));
+        let shared = if let [only] = commands.as_mut_slice() { only.call.share_as_batch(id) } else { None };
+        let body =
+            shared.unwrap_or_else(|| batch::encode(id, commands.iter().flat_map(|command| command.call.commands())));
         let (sender, settled) = oneshot::channel();
         let outgoing = Outgoing { sequence, body, commands: commands.len(), time_needed, settled };
         all.newest = sequence;

@@ -29,7 +29,7 @@ fn a_large_command_is_copied_once_at_each_end_of_two_links() {
         append(node, String::new());
         let text = "x".repeat(BYTES);
         let allocated = allocation_counter::measure(|| append(node, text)).bytes_total;
-        assert_eq!(allocated / BYTES as u64, ENCODING + BATCH + LINKS + DECODING, "{allocated} bytes at {node:?}");
+        assert_eq!(allocated / BYTES as u64, ENCODING + LINKS + DECODING, "{allocated} bytes at {node:?}");
     }
 }
 
@@ -56,8 +56,6 @@ const BYTES: usize = 1 << 20;
 
 /// The encoding, and the decoding on trial.
 const ENCODING: u64 = 2;
-
-const BATCH: u64 = 1;
 
 /// On each of two links, the splitting into parts and their reassembly.
 const LINKS: u64 = 4;
