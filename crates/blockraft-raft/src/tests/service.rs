@@ -69,6 +69,34 @@ pub(super) fn a_nearby_writer_pays_a_high_fixed_cost_once_per_window() {
 }
 
 #[test]
+fn a_fast_writer_of_large_calls_keeps_a_slower_majority_busy() {
+    let mut workload = plain(&[(0.0033, 0.0), (0.0034, 1.0), (0.0093, 0.0), (0.013, 0.0), (0.0051, 0.0)]);
+    for member in &mut workload.members {
+        member.fixed = 10.0 * member.per_command;
+        member.delay = 0.022;
+    }
+    assert_served(&Workload { call_sizes: vec![17], ..workload });
+}
+
+#[test]
+fn a_leader_task_excuses_starvation_only_at_a_leader_that_a_quorum_outpaces() {
+    let workload = Workload { leader_task: 0.05, ..plain(&[(0.01, 1.0 / 3.0); 3]) };
+    let record = run(&workload, &mut StdRng::seed_from_u64(0));
+    let leader = record.periods[1].leader;
+    let is_noticed = |workload: &Workload, starved: usize| {
+        let mut record = record.clone();
+        let calls = record.periods[1].calls.iter_mut().filter(|call| call.member == starved);
+        calls.for_each(|call| call.result = Err(ErrorKind::Unavailable));
+        check(workload, &record).violations.iter().any(|(violation, _)| *violation == Violation::Starvation)
+    };
+    assert!(!is_noticed(&workload, leader));
+    assert!(is_noticed(&workload, (leader + 1) % 3));
+    let mut members = workload.members.clone();
+    members[(leader + 1) % 3].per_command *= 2.0;
+    assert!(is_noticed(&Workload { members, ..workload }, leader));
+}
+
+#[test]
 fn large_calls_at_all_members_share_one_limit() {
     assert_served(&Workload { call_sizes: vec![12], ..plain(&[(0.004, 0.2); 5]) });
 }

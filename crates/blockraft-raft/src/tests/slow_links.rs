@@ -114,6 +114,15 @@ async fn distant_members_serve_requests_over_a_transport_that_reports_no_round_t
     }
 }
 
+#[cfg(seeded_bugs)]
+#[test]
+fn a_fixed_timeout_for_a_read_index_is_caught() {
+    blockraft_peers::planted::choose(Some("ReadIndexTimeoutFixed"));
+    assert!(
+        std::panic::catch_unwind(distant_members_serve_requests_over_a_transport_that_reports_no_round_trip).is_err()
+    );
+}
+
 /// Also the negative control of the other tests.
 #[tokio::test(start_paused = true)]
 async fn members_of_the_first_wire_version_get_whole_frames_and_hold_elections() {

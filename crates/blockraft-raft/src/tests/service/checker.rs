@@ -48,6 +48,10 @@ pub(super) enum Exemption {
     /// The fastest quorum is offered less than its capacity. The other members fall behind at that rate and can't
     /// compute their replies under any rule, so only 0.8 of the load at that quorum must complete.
     LoadAtSlowMembers,
+    /// The leader has a task, and enough other members for a quorum apply as fast as it does. Under overload they have no
+    /// idle time in which it could make up for its task, so it falls ever further behind, like any member outside the
+    /// fastest quorum. Its own calls may starve. Throughput and unknown outcomes are still checked.
+    OutpacedLeader,
     /// A group of one or two has no majority without its leader, so the third row doesn't apply.
     NoMajorityLeft,
 }
@@ -84,9 +88,7 @@ impl Verdict {
             let backlog = overload * (member.per_command / workload.pacemaker().per_command - 1.0);
             let spare = workload.pause / workload.timeout + SETTLING_TIMEOUTS * (0.9 - busy - blocked);
             let has_time = busy + blocked < 0.9 && backlog < spare && wait_at(member) <= 0.75 * workload.timeout;
-            // Its task makes the leader the slowest among equals.
-            let as_fast = workload.members.iter().filter(|other| other.per_command <= member.per_command).count();
-            let is_spare = place == period.leader && 0.0 < blocked && workload.members.len().div_ceil(2) < as_fast;
+            let is_spare = place == period.leader && workload.is_outpaced_as_leader(member);
             workload.is_in_fastest_quorum(member) && !is_spare || has_time
         };
         let may_hand_over = !keeps_up(period.leader);
@@ -120,13 +122,18 @@ impl Verdict {
     fn check_overload_row(&mut self, workload: &Workload, period: &Period) {
         let capacity = workload.capacity() * period.seconds;
         let mut at_quorum = 0.0;
-        for (place, _) in workload.members.iter().enumerate().filter(|(_, at)| workload.is_in_fastest_quorum(at)) {
+        for (place, member) in workload.members.iter().enumerate().filter(|(_, at)| workload.is_in_fastest_quorum(at)) {
             let calls = || period.calls.iter().filter(|call| call.member == place);
             let offered = calls().map(|call| call.commands).sum::<usize>() as f64;
             let completed = calls().filter(|call| call.result.is_ok()).map(|call| call.commands).sum::<usize>() as f64;
             let fair = offered.min(capacity / workload.writers());
             let text = format!("member {place} completed {completed}, and its fair share is {fair:.0}");
-            self.require(fair / 4.0 <= completed, Violation::Starvation, text);
+            let is_served = fair / 4.0 <= completed;
+            if place == period.leader && 0.0 < offered && workload.is_outpaced_as_leader(member) {
+                self.exempt(Exemption::OutpacedLeader, !is_served);
+            } else {
+                self.require(is_served, Violation::Starvation, text);
+            }
             at_quorum += offered;
         }
         let completed: usize = period.calls.iter().filter(|call| call.result.is_ok()).map(|call| call.commands).sum();

@@ -91,6 +91,12 @@ impl Workload {
         member.per_command <= self.pacemaker().per_command
     }
 
+    /// Whether the leader's task would put this member outside the fastest quorum, as the slowest among equals.
+    pub(super) fn is_outpaced_as_leader(&self, member: &Member) -> bool {
+        let as_fast = self.members.iter().filter(|other| other.per_command <= member.per_command).count();
+        0.0 < self.leader_task && self.members.len().div_ceil(2) < as_fast
+    }
+
     /// Commands a second. To answer in time, each writer needs two batches per timeout, and each has the fixed cost.
     pub(super) fn capacity(&self) -> f64 {
         let Member { fixed, per_command, .. } = self.pacemaker();
