@@ -81,7 +81,10 @@ impl<B: Backend> Task<B> {
             self.peers.simulated_delay().await;
         }
         match job {
-            Job::Store => return replica.spawn(|replica| replica.store_held(u64::MAX)).await,
+            Job::Store => {
+                let mark = replica.copies.read().held_mark();
+                return replica.spawn(move |replica| replica.store_held(mark)).await;
+            }
             Job::Remove => replica.spawn(Replica::remove_some).await?,
             Job::Flush => replica.spawn(Replica::flush).await?,
             Job::Save => return Ok(save(replica, &self.peers).await),

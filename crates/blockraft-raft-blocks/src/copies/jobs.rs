@@ -49,6 +49,8 @@ impl<B: Backend> Copies<B> {
             Job::Retry => None,
             Job::Store if in_vain => Some(BACKOFF_MIN),
             _ if in_vain => Some(schedule.backoff(job)),
+            // A store may sync each write. More puts then share it, and fewer of the log's syncs have to wait for the disk.
+            Job::Store => Some(STORE_PAUSE_MAX.min(16 * duration)),
             // A list in memory is written whole, which must not keep the disk busy.
             Job::Save => Some(SAVE_PAUSE_MIN.max(4 * duration)),
             // The check leaves the disk idle half of the time.
@@ -100,6 +102,8 @@ impl<B: Backend> Copies<B> {
         }
     }
 }
+
+const STORE_PAUSE_MAX: Duration = Duration::from_millis(20);
 
 /// So many deletes share a save, and each frees its space about this much later.
 const SAVE_PAUSE_MIN: Duration = Duration::from_secs(1);
