@@ -109,15 +109,20 @@ impl Blocks {
 
     /// A page of the blocks in this member's store that aren't replicated. Even an empty page may have a next one.
     ///
-    /// These were stored without a command, or remain from deletes that the member missed or hasn't finished.
+    /// These were stored without a command, or remain from deletes that the member missed. Blocks that it is about to delete
+    /// by itself aren't among them.
     ///
     /// # Errors
     /// The store failed.
     pub fn untracked(&self, after: Option<Multihash>) -> io::Result<Page> {
         let list = async { self.0.store.list(after, LIST_LIMIT_MAX).await };
         let mut page = self.0.wait(list).map_err(|error| store_failed(&error))?;
-        page.entries.retain(|listed| !self.has(listed.multihash));
-        Ok(page)
+        let copies = self.0.copies.read();
+        let is_tracked = |key: &Key| {
+            [Set::Listed, Set::Deleted].into_iter().any(|set| copies.list().rows.contains(set, key).unwrap_or(true))
+        };
+        page.entries.retain(|listed| !is_tracked(&key(&listed.multihash)));
+        copies.list().rows.check().map(|()| page)
     }
 
     /// Deletes blocks from this member's store, and skips those that are replicated.

@@ -32,6 +32,11 @@ impl Key {
         let codec = self.as_bytes().strip_prefix(&[1]).and_then(|rest| rest.iter().position(|byte| *byte < 0x80));
         self.as_bytes().split_at_checked(codec.map_or(0, |last| last + 2)).unwrap_or_default()
     }
+
+    /// Whether the hash function is the identity, so that the key contains its block.
+    pub(crate) fn is_inline(&self) -> bool {
+        self.split().1.starts_with(&[0])
+    }
 }
 
 impl Ord for Key {

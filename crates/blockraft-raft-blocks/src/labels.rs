@@ -43,10 +43,12 @@ impl<B: Backend> Replica<B> {
     /// missing blocks count instead: they may have been fetched or adopted since the state was saved.
     pub(crate) fn identify(&self) -> io::Result<()> {
         let is_expected = |key: &Key| self.copies.read().expects_file(key).unwrap_or(true);
-        let expected = self.keys(Set::Listed, None).filter(|key| key.as_ref().map_or(true, is_expected));
+        // An empty store may find inline blocks, since it can read them from their CIDs.
+        let keys = |set| self.keys(set, None).filter(|key| !key.as_ref().is_ok_and(Key::is_inline));
+        let expected = keys(Set::Listed).filter(|key| key.as_ref().map_or(true, is_expected));
         let mut sample = expected.take(SAMPLE_BLOCKS).collect::<io::Result<Vec<Key>>>()?;
         if sample.is_empty() && !self.copies.read().record().is_joining {
-            sample = self.keys(Set::Missing, None).take(SAMPLE_BLOCKS).collect::<io::Result<_>>()?;
+            sample = keys(Set::Missing).take(SAMPLE_BLOCKS).collect::<io::Result<_>>()?;
         }
         let found = self.wait(self.store.has_many(&parse_all::<B>(&sample)?));
         if sample.is_empty() || found.is_ok_and(|found| found.contains(&true)) {

@@ -5,7 +5,7 @@ use blockraft_raft::{ErrorKind, NodeId};
 use crate::calls::BlockNode;
 use crate::tests::cids::with;
 use crate::tests::group::{Group, assert_says, soon, until};
-use crate::tests::store::{Store, cid, data, put};
+use crate::tests::store::{RAW, Store, cid, cid_with, data, put};
 
 fn store(keeps_label: bool) -> Store {
     let store = Store::default();
@@ -140,6 +140,21 @@ pub(super) async fn an_empty_mount_point_is_noticed_although_the_saved_state_exp
         let mut group = group.started(0).await;
         soon(group[1].adopt((0..20).map(cid).map(Ok))).await.unwrap();
         swap(&mut group, 1, store(false)).await;
+        group.start_new(2).await;
+        assert_says(&group.add(1, 2).await.unwrap_err(), "is its volume mounted?");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_inline_block_does_not_make_an_empty_store_recognised() {
+    let inline = cid_with(RAW, b"\x00\x02hi");
+    for group in Group::of_both_kinds(1) {
+        let mut group = group.started(10).await;
+        soon(group[1].put_many([(inline, "hi".into())])).await.unwrap();
+        group.compact().await;
+        let empty = store(false);
+        empty.replace([(inline, "hi".into())].into());
+        swap(&mut group, 1, empty).await;
         group.start_new(2).await;
         assert_says(&group.add(1, 2).await.unwrap_err(), "is its volume mounted?");
     }

@@ -57,10 +57,19 @@ pub(super) trait Sample {
         let new = Cid::new_v1(GIT_RAW, *old.hash());
         assert!(nodes[1].append_entry(CidCommand::put(new, bytes.clone()).unwrap()).await.unwrap());
         assert!(nodes[2].append_entry(CidCommand::delete(old)).await.unwrap());
-        expected.insert(new, bytes);
-        Self::assert_blocks_and_stop(nodes, &stores, &expected).await;
+        expected.insert(new, bytes.clone());
+        // A store may keep one copy for both CIDs, so neither copy is deleted before both blocks are.
+        let mut stored = expected.clone();
+        stored.insert(old, bytes);
+        Self::assert_state_and_stop(nodes, &expected).await;
+        Self::assert_stored(&stores, &stored).await;
 
         let restarted = Self::start(archive.path(), &stores).await;
+        for node in &restarted {
+            assert_eq!(differences(node, &expected).await, []);
+        }
+        assert!(restarted[0].append_entry(CidCommand::delete(new)).await.unwrap());
+        expected.remove(&new);
         Self::assert_blocks_and_stop(restarted, &stores, &expected).await;
     }
 
@@ -110,11 +119,19 @@ pub(super) trait Sample {
 
     /// Expects exactly these blocks in each member's state and store.
     async fn assert_blocks_and_stop(nodes: Vec<Node<Self::Store>>, stores: &[Self::Store], expected: &BlockMap) {
+        Self::assert_state_and_stop(nodes, expected).await;
+        Self::assert_stored(stores, expected).await;
+    }
+
+    async fn assert_state_and_stop(nodes: Vec<Node<Self::Store>>, expected: &BlockMap) {
         for node in &nodes {
             assert_eq!(differences(node, expected).await, []);
             timeout(REPAIR_TIMEOUT, until_complete(node)).await.unwrap();
         }
         join_all(nodes.iter().map(RaftNode::shutdown)).await;
+    }
+
+    async fn assert_stored(stores: &[Self::Store], expected: &BlockMap) {
         let expected: BlockMap = expected.iter().map(|(cid, bytes)| (Self::store_key(cid), bytes.clone())).collect();
         for store in stores {
             let stored = read_store(store, Self::store_keys(store)).await;
