@@ -45,8 +45,9 @@ impl Appender {
     /// Makes `changes` durable in one frame, and then visible to readers.
     pub(crate) fn append(&mut self, reader: &Reader, changes: &[Change<'_>], mut urgency: Urgency) -> io::Result<()> {
         self.frames += 1;
+        let segment_bytes = self.tuning.segment_limit(reader.index.read().live_bytes());
         let tail = match &mut self.tail {
-            Some(tail) if tail.end < self.tuning.segment_bytes => tail,
+            Some(tail) if tail.end < segment_bytes => tail,
             full => {
                 let name = SegmentName { first: self.frames, salt: (self.tuning.salt)(self.frames) };
                 let segment = Arc::new(Segment::create(&*reader.volume, name)?);
@@ -66,7 +67,7 @@ impl Appender {
         self.small_bytes = if bytes <= SMALL_FRAME_BYTES { self.small_bytes + bytes } else { 0 };
         let mut zeros = 0;
         if tail.length < end {
-            zeros = self.tuning.segment_bytes.saturating_sub(end).min(self.small_bytes).min(ZERO_BYTES_MAX);
+            zeros = segment_bytes.saturating_sub(end).min(self.small_bytes).min(ZERO_BYTES_MAX);
             let starts = (0..zeros as usize).step_by(ZEROS.len());
             parts.extend(starts.map(|start| IoSlice::new(&ZEROS[..ZEROS.len().min(zeros as usize - start)])));
         }
@@ -92,6 +93,13 @@ pub(crate) struct Tuning {
     pub(crate) salt: fn(u64) -> Salt,
 }
 
+impl Tuning {
+    /// Only whole segments are freed, so a small log, as on a small volume, needs small ones.
+    fn segment_limit(&self, live_bytes: u64) -> u64 {
+        (live_bytes / 4).max(SEGMENT_BYTES_MIN).min(self.segment_bytes)
+    }
+}
+
 impl Default for Tuning {
     fn default() -> Self {
         Self { segment_bytes: 64 << 20, copy_bytes: 4 << 20, salt: |first| Salt(RandomState::new().hash_one(first)) }
@@ -107,6 +115,8 @@ struct Tail {
     /// The length of the file, which has zeros after `end`.
     length: u64,
 }
+
+const SEGMENT_BYTES_MIN: u64 = 4 << 20;
 
 /// For a larger frame, writing its space twice costs as much as the metadata update.
 const SMALL_FRAME_BYTES: u64 = 128 << 10;

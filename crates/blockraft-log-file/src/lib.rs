@@ -36,8 +36,9 @@
 //!
 //! # Limits
 //!
-//! - A segment is closed once it holds 64 MiB, and keeps one file descriptor. Memory holds the location of each entry,
-//!   and no bodies. Opening reads all entries, and on Linux the last segment two more times.
+//! - A segment is closed once it holds a quarter of the log, but at least 4 and at most 64 MiB. It keeps one file
+//!   descriptor. Memory holds the location of each entry, and no bodies.
+//!   Opening reads all entries, and on Linux the last segment two more times.
 //! - Compaction frees whole segments, oldest first. Each frame is followed by at most one deletion, so the space of a
 //!   reset or a large compaction comes back over the next writes, or at the next start.
 //! - If a few entries, such as those of an idle group, keep several segments that are three quarters garbage, compactions

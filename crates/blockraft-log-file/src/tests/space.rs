@@ -42,6 +42,19 @@ fn large_entries_are_written_once_even_between_small_ones() {
 }
 
 #[test]
+fn a_short_log_takes_little_space_however_much_has_passed_through_it() {
+    let (_disk, mut log) = two_groups(Tuning::default().segment_bytes);
+    for _ in 0..16 {
+        append(&mut log, BUSY, 256 << 10).unwrap();
+        append(&mut log, BUSY, 256 << 10).unwrap();
+        append_and_compact(&mut log, 3);
+        let bytes: u64 = log.reader.index.read().segments.values().map(|segment| segment.bytes).sum();
+        assert!(bytes < 6 << 20, "{bytes}");
+    }
+    assert!(8 << 20 < log.totals().bytes_written, "{:?}", log.totals());
+}
+
+#[test]
 fn an_idle_group_keeps_its_entries_but_not_the_segments_of_a_busy_one() {
     let (disk, mut log) = two_groups(SEGMENT_BYTES);
     append(&mut log, IDLE, 500).unwrap();
