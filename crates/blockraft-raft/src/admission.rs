@@ -109,10 +109,14 @@ impl Admission {
         let equal_share = 1.0 / self.backlog.members() as f64;
         let share = self.meter.own_share(equal_share, per_command, now);
         let time = self.request_timeout.mul_f64(WINDOW * (EQUAL_PART * equal_share + (1.0 - EQUAL_PART) * share));
+        // A member that is clearly faster than the majority learns from reports what the majority has applied.
+        let is_ahead = own_cost.per_command.mul_f64(1.0 + COST_NOISE) < per_command;
+        let report_delay = if is_ahead { sample_interval(self.request_timeout) } else { Duration::ZERO };
         // A second batch keeps the group busy while the first travels. It isn't worth a fixed cost of more than an eighth
         // of its time if other members' batches do that, or if the trip is shorter than that cost.
         let has_others = share < 0.5;
-        let batches = if (has_others || self.travel < fixed) && time / 16 < fixed { 1 } else { BATCHES };
+        let batches = if (has_others || self.travel + report_delay < fixed) && time / 16 < fixed { 1 } else { BATCHES };
+        let time = if is_ahead { time + self.time_in_transit().mul_f64(share) } else { time };
         let time = time.max(fixed.mul_f64(FIXED_COSTS_MIN * batches as f64));
         let commands = (time.as_secs_f64() / per_command.as_secs_f64()).ceil().min(COMMANDS_MAX) as usize;
         let has_place = pending.batches < batches || 1 < batches && self.has_further_place(pending, now);
@@ -127,6 +131,13 @@ impl Admission {
             has_others,
             per_command,
         }
+    }
+
+    /// For how long a command of a member that is ahead counts against the window without waiting at the majority: its
+    /// trip, the wait for the majority's next sample, and that for the member's own. The member's replies don't wait for
+    /// the majority, so its window can be that much larger.
+    fn time_in_transit(&self) -> Duration {
+        self.travel.min(self.request_timeout.mul_f64(NEEDED_MAX - WINDOW)) + 2 * sample_interval(self.request_timeout)
     }
 
     /// The most commands in a batch. Commands that nobody has measured lately may cost much more than the earlier ones.
@@ -295,6 +306,9 @@ const WORK_MARGIN: f64 = LATENCY_MARGIN.midpoint(1.0);
 /// A member with a longer backlog, as a share of the request timeout, is slower than the majority. It sends nothing,
 /// since it would compute the replies too late. This is halfway between the window and the most that a command needs.
 const OWN_BACKLOG_MAX: f64 = WINDOW.midpoint(NEEDED_MAX);
+
+/// Measured costs differ by up to this share between equally fast members.
+const COST_NOISE: f64 = 1.0 / 8.0;
 
 /// A batch may always take this multiple of the fixed cost, which smaller batches would only repeat.
 const FIXED_COSTS_MIN: f64 = 1.5;

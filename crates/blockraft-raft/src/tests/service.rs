@@ -79,6 +79,13 @@ fn a_fast_writer_of_large_calls_keeps_a_slower_majority_busy() {
 }
 
 #[test]
+pub(super) fn a_distant_fast_writer_keeps_a_slower_majority_busy() {
+    let mut workload = plain(&[(0.0067, 0.0), (0.0026, 1.0), (0.0072, 0.0)]);
+    workload.members.iter_mut().for_each(|member| member.delay = 0.04);
+    assert_served(&Workload { call_sizes: vec![30], ..workload });
+}
+
+#[test]
 fn a_leader_task_excuses_starvation_only_at_a_leader_that_a_quorum_outpaces() {
     let workload = Workload { leader_task: 0.05, ..plain(&[(0.01, 1.0 / 3.0); 3]) };
     let record = run(&workload, &mut StdRng::seed_from_u64(0));

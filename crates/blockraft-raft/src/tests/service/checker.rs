@@ -50,7 +50,8 @@ pub(super) enum Exemption {
     LoadAtSlowMembers,
     /// The leader has a task, and enough other members for a quorum apply as fast as it does. Under overload they have no
     /// idle time in which it could make up for its task, so it falls ever further behind, like any member outside the
-    /// fastest quorum. Its own calls may starve. Throughput and unknown outcomes are still checked.
+    /// fastest quorum. Its own calls may starve, or end as `Unknown` if the task begins after they were sent. The
+    /// throughput and the calls at all other members are still checked.
     OutpacedLeader,
     /// A group of one or two has no majority without its leader, so the third row doesn't apply.
     NoMajorityLeft,
@@ -87,7 +88,10 @@ impl Verdict {
             let overload = if workload.loads[0] == Load::Double { SETTLING_TIMEOUTS + MEASURED_TIMEOUTS } else { 0.0 };
             let backlog = overload * (member.per_command / workload.pacemaker().per_command - 1.0);
             let spare = workload.pause / workload.timeout + SETTLING_TIMEOUTS * (0.9 - busy - blocked);
-            let has_time = busy + blocked < 0.9 && backlog < spare && wait_at(member) <= 0.75 * workload.timeout;
+            // The gap after a call may be half the mean. Each short gap then adds this to the wait of the next call.
+            let pile_up = (busy - 0.5).max(0.0) * workload.largest_call() / offered;
+            let wait = wait_at(member) + SHORT_GAPS * pile_up;
+            let has_time = busy + blocked < 0.9 && backlog < spare && wait <= 0.75 * workload.timeout;
             let is_spare = place == period.leader && workload.is_outpaced_as_leader(member);
             workload.is_in_fastest_quorum(member) && !is_spare || has_time
         };
@@ -122,6 +126,7 @@ impl Verdict {
     fn check_overload_row(&mut self, workload: &Workload, period: &Period) {
         let capacity = workload.capacity() * period.seconds;
         let mut at_quorum = 0.0;
+        let mut is_leader_starved = false;
         for (place, member) in workload.members.iter().enumerate().filter(|(_, at)| workload.is_in_fastest_quorum(at)) {
             let calls = || period.calls.iter().filter(|call| call.member == place);
             let offered = calls().map(|call| call.commands).sum::<usize>() as f64;
@@ -130,7 +135,7 @@ impl Verdict {
             let text = format!("member {place} completed {completed}, and its fair share is {fair:.0}");
             let is_served = fair / 4.0 <= completed;
             if place == period.leader && 0.0 < offered && workload.is_outpaced_as_leader(member) {
-                self.exempt(Exemption::OutpacedLeader, !is_served);
+                is_leader_starved = !is_served;
             } else {
                 self.require(is_served, Violation::Starvation, text);
             }
@@ -143,7 +148,11 @@ impl Verdict {
         let possible = capacity.min(at_quorum);
         let text = format!("{completed} of {possible:.0} commands");
         self.require(0.8 * possible <= completed as f64, Violation::LowThroughput, text);
-        let unknown = Vec::from_iter(period.calls.iter().filter(|call| call.result == Err(ErrorKind::Unknown)));
+        let mut unknown = Vec::from_iter(period.calls.iter().filter(|call| call.result == Err(ErrorKind::Unknown)));
+        if workload.is_outpaced_as_leader(&workload.members[period.leader]) {
+            self.exempt(Exemption::OutpacedLeader, is_leader_starved || period.calls.len() <= 100 * unknown.len());
+            unknown.retain(|call| call.member != period.leader);
+        }
         let text = format!("{} of {}, first {:?}", unknown.len(), period.calls.len(), unknown.first());
         self.require(100 * unknown.len() < period.calls.len(), Violation::UnknownOutcomes, text);
     }
@@ -163,3 +172,6 @@ impl Verdict {
 /// The applies in a timeout at a member that is behind. It joins commits for up to a quarter of the timeout, and such an
 /// apply is at least half full on average.
 const JOINED_APPLIES: f64 = 8.0;
+
+/// Short gaps between large calls that may follow each other in a period.
+const SHORT_GAPS: f64 = 3.0;

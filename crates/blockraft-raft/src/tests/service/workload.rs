@@ -120,12 +120,15 @@ impl Workload {
         self.call_sizes.iter().sum::<usize>() as f64 / self.call_sizes.len() as f64
     }
 
+    pub(super) fn largest_call(&self) -> f64 {
+        *self.call_sizes.iter().max().unwrap() as f64
+    }
+
     /// The time until the last reply, if each writer sends one of the largest calls to an idle group.
     pub(super) fn round(&self) -> f64 {
         let Member { fixed, per_command, .. } = self.pacemaker();
-        let largest = *self.call_sizes.iter().max().unwrap() as f64;
         let delay = self.members.iter().map(|member| member.delay).fold(0.0, f64::max);
-        4.0 * delay + self.writers() * (fixed + largest * per_command)
+        4.0 * delay + self.writers() * (fixed + self.largest_call() * per_command)
     }
 }
 
