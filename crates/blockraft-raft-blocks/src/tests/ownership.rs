@@ -150,7 +150,7 @@ async fn an_inline_block_does_not_make_an_empty_store_recognised() {
     let inline = cid_with(RAW, b"\x00\x02hi");
     for group in Group::of_both_kinds(1) {
         let mut group = group.started(10).await;
-        soon(group[1].put_many([(inline, "hi".into())])).await.unwrap();
+        soon(group[1].put_many([(inline, "hi")])).await.unwrap();
         group.compact().await;
         let empty = store(false);
         empty.replace([(inline, "hi".into())].into());
