@@ -82,6 +82,10 @@ impl Persists {
         self.stall == Stall::Told
     }
 
+    pub(crate) fn is_long_stall(&self, tick: u64, timeout: u64) -> bool {
+        !self.under_way.is_empty() && self.oldest_since + LONG_STALL * timeout <= tick
+    }
+
     pub(crate) fn len(&self) -> usize {
         self.under_way.len()
     }
@@ -100,3 +104,6 @@ impl Persists {
 
 /// A leader endures a stall of so many timeouts, unless another voter's disk is seen to work.
 const COMMON_STALL: u64 = 5;
+
+/// After so many timeouts, about ten seconds by default, a needless election adds little to the outage.
+const LONG_STALL: u64 = 32;

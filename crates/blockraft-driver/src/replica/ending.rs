@@ -73,12 +73,15 @@ impl<G: AppendGate> Replica<G> {
         }
     }
 
-    /// Whether the other voters that respond could elect a leader without this one.
+    /// Whether the other voters could elect a leader without this one.
+    ///
+    /// A silent voter is probably down. But it may only be cut off from this leader, so it counts once the stall is long.
     fn is_replaceable(&self) -> bool {
         let Status { id, progress, membership, .. } = self.raft.status();
         let silence_max = self.raft.election_ticks_max();
-        let responds =
-            |node: &&NodeId| **node != id && progress.get(*node).is_some_and(|peer| peer.silent_ticks < silence_max);
+        let is_long = self.persists.is_long_stall(self.tick, u64::from(self.raft.storage_ticks_max()));
+        let is_heard = |node: &NodeId| progress.get(node).is_some_and(|peer| peer.silent_ticks < silence_max);
+        let responds = |node: &&NodeId| **node != id && (is_long || is_heard(node));
         let has_majority =
             |voters: &BTreeMap<NodeId, Incarnation>| voters.len() / 2 < voters.keys().filter(responds).count();
         has_majority(&membership.voters) && (!membership.is_joint() || has_majority(&membership.outgoing))

@@ -214,13 +214,22 @@ pub(super) fn a_leader_outlasts_a_short_stall_of_all_disks() {
 
 #[test]
 pub(super) fn a_leader_with_a_stalled_disk_stays_if_the_other_voters_are_no_quorum() {
-    for (voters, stopped) in [(1, 0), (2, 0), (3, 1)] {
+    for voters in [1, 2] {
         let mut cluster = Cluster::new(voters, tight());
         let leader = cluster.elect();
-        cluster.nodes.retain(|id, _| stopped == 0 || id.0 != leader % 3 + 1);
         assert_eq!(ticks_until_deposed(&mut cluster, leader, true), None, "{voters} voters");
         assert!(cluster.node(leader).alarms.iter().any(|alarm| alarm == "PersistStalled"));
     }
+}
+
+/// The silent voter may still reach the third, and the leader's heartbeats would keep the two from an election.
+#[test]
+fn a_leader_with_a_stalled_disk_steps_down_late_if_a_voter_is_silent() {
+    let mut cluster = Cluster::new(3, tight());
+    let leader = cluster.elect();
+    cluster.nodes.retain(|id, _| id.0 != leader % 3 + 1);
+    let ticks = ticks_until_deposed(&mut cluster, leader, true).unwrap();
+    assert!((950..980).contains(&ticks), "{ticks} ticks");
 }
 
 /// Proposes now and then, while the leader's disk writes nothing.
