@@ -475,9 +475,8 @@ impl Shared {
         {
             let policy = &self.ourselves.policy;
             let Err(reason) = policy.admit_beside(newcomer, running) else { return Ok(()) };
-            // Another node may have met the two in the other order. So that only one exits, the order alone proves nothing.
-            let is_proved =
-                policy.admit(newcomer).is_err() || self.handshakes.is_address_of(node, route.control.remote_address());
+            // Only one of the two may exit. Their order and addresses prove nothing, since other nodes may see others.
+            let is_proved = policy.admit(newcomer).is_err();
             return Err(if is_proved { Refusal::of_identity(reason) } else { Refusal::Settled });
         }
         Ok(())

@@ -29,7 +29,7 @@ pub trait IdentityPolicy: Debug + Send + Sync + 'static {
     /// # Errors
     ///
     /// [`IdentityRefusal`] closes the newcomer's connection, and `running` stays. The newcomer is told the reason if
-    /// [`admit`](Self::admit) refuses it from then on, or if `running` is known to be at the node's address.
+    /// [`admit`](Self::admit) refuses it from then on.
     fn admit_beside(&self, newcomer: Peer, running: Peer) -> Result<(), IdentityRefusal> {
         let _replaced = (newcomer, running);
         Ok(())
