@@ -5,7 +5,8 @@
 //! the body. The driver then verifies the entry like any other.
 //!
 //! A body is omitted only once, so every repetition is complete. A sender that no longer has it turns the append into a
-//! probe for the append's last entry. It refuses that probe, and the leader repeats the entries at once.
+//! probe for the append's last entry. It refuses that probe, and the leader repeats the entries: at once, or, if it was
+//! still probing that member, as after a lost append.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -238,7 +238,8 @@ impl<A: App> Running<A> {
                 cause_in_parentheses(self.transport.as_ref(), node)
             ))),
         };
-        found.inspect_err(|_| self.transport.set_peer(node, earlier))
+        let recorded = || self.membership().addresses.get(&node)?.parse().ok();
+        found.inspect_err(|_| self.transport.set_peer(node, earlier.or_else(recorded)))
     }
 }
 

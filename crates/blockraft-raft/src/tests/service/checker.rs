@@ -154,6 +154,8 @@ impl Verdict {
             unknown.retain(|call| call.member != period.leader);
         }
         let text = format!("{} of {}, first {:?}", unknown.len(), period.calls.len(), unknown.first());
+        let text =
+            format!("{text}; member {} led at first, and {} elections followed", period.leader, period.elections);
         self.require(100 * unknown.len() < period.calls.len(), Violation::UnknownOutcomes, text);
     }
 
