@@ -124,6 +124,13 @@ impl Disk {
         self.pool()?.enlarge()
     }
 
+    /// Remounts a file system that has stopped all writes, as an operator would have to. ext4 does that if it can't write
+    /// a directory, which a thin disk can't always keep in the part that never fails.
+    pub fn remount_if_read_only(&self) -> Result<()> {
+        let probe = self.mounted_at.join("probe");
+        if File::create(&probe).is_ok() { Ok(fs::remove_file(&probe)?) } else { self.remount() }
+    }
+
     /// Empties the page cache. After a power cut, this restores the power and replays the journal. No process may have
     /// files open on the disk.
     pub fn remount(&self) -> Result<()> {

@@ -136,7 +136,8 @@ impl Group {
         has_no_quorum.context("too few members exited: no sync failed, or a member ignored the error")?;
         // Without a quorum, the others have nothing to sync.
         self.members.values().for_each(Member::kill);
-        self.disks.values().try_for_each(Disk::repair)
+        self.disks.values().try_for_each(Disk::repair)?;
+        self.disks.values().try_for_each(Disk::remount_if_read_only)
     }
 
     /// Deletes the block store of a member that is down.
