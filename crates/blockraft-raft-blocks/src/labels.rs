@@ -20,11 +20,14 @@ impl<B: Backend> Replica<B> {
         if is_foreign && saved.as_ref().is_some_and(|record| record.label != label) {
             return Err(io::Error::new(
                 io::ErrorKind::InvalidInput,
-                "the store belongs to another group: check its path and its volume, or delete its label to refill it for \
-                 this group",
+                "the store belongs to another group: check its path and its volume, or delete its label (the file `_OWNER` \
+                 in a `Flatfs`) to refill it for this group",
             ));
         }
         let is_new = saved.is_none();
+        if is_new && is_foreign {
+            warn!(label, "block_store_of_another_group_claimed");
+        }
         let is_joining = self.is_durable && !member.saves_blocks && !member.is_founder;
         let record = saved.unwrap_or_else(|| Record { is_joining, ..Record::default() });
         self.copies.write().attach(&member, record, label.as_deref());

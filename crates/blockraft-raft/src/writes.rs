@@ -458,5 +458,5 @@ const QUEUED_BYTES_MAX: usize = 16 << 20;
 const LOG_FULL: &str = "the leader accepts no commands, because its log or that of a voter that it needs is full: look \
     for the warning `log_full`, and fix a slow `apply` or failing snapshots, free disk space, or raise `max_log_bytes`";
 
-const UNKNOWN: &str = "the command was sent, but this member stopped or lost touch with the majority before the reply: \
-    the command may have taken effect or may still do so, and a repetition would be a second command";
+const UNKNOWN: &str = "the command was sent, but this member stopped, lost touch with the majority, or was too far \
+    behind in `apply` to reply in time: the command may have taken effect or may still do so, and a repetition would be a second command";
