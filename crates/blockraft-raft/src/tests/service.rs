@@ -11,7 +11,7 @@ use rand::SeedableRng;
 use rand::rngs::StdRng;
 
 use crate::error::ErrorKind;
-use crate::tests::service::checker::{Violation, check};
+use crate::tests::service::checker::{Exemption, Violation, check};
 use crate::tests::service::run::{Record, run};
 use crate::tests::service::workload::{Load, Member, Workload};
 
@@ -160,4 +160,5 @@ fn plain(members: &[(f64, f64)]) -> Workload {
 fn assert_served(workload: &Workload) {
     let verdict = check(workload, &run(workload, &mut StdRng::seed_from_u64(0)));
     assert_eq!(verdict.violations, []);
+    assert!(!verdict.needed.contains(&Exemption::LaggingMember), "1 % or more of the calls ended as `Unknown`");
 }

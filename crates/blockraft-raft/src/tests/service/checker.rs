@@ -50,9 +50,15 @@ pub(super) enum Exemption {
     LoadAtSlowMembers,
     /// The leader has a task, and enough other members for a quorum apply as fast as it does. Under overload they have no
     /// idle time in which it could make up for its task, so it falls ever further behind, like any member outside the
-    /// fastest quorum. Its own calls may starve, or end as `Unknown` if the task begins after they were sent. The
-    /// throughput and the calls at all other members are still checked.
+    /// fastest quorum. Its own calls may starve.
     OutpacedLeader,
+    /// A member that falls behind under overload writes or leads. It keeps sending while its replies should still come in
+    /// time, and as the leader it hands over once. Either can make one batch late, which is more than 1 % of a period
+    /// with few calls. So up to 3 % may end as `Unknown`.
+    ///
+    /// This is a limit of our rule. Refusing earlier at such a member would avoid most of it, and fail more of its calls
+    /// at half load.
+    LaggingMember,
     /// A group of one or two has no majority without its leader, so the third row doesn't apply.
     NoMajorityLeft,
 }
@@ -126,7 +132,6 @@ impl Verdict {
     fn check_overload_row(&mut self, workload: &Workload, period: &Period) {
         let capacity = workload.capacity() * period.seconds;
         let mut at_quorum = 0.0;
-        let mut is_leader_starved = false;
         for (place, member) in workload.members.iter().enumerate().filter(|(_, at)| workload.is_in_fastest_quorum(at)) {
             let calls = || period.calls.iter().filter(|call| call.member == place);
             let offered = calls().map(|call| call.commands).sum::<usize>() as f64;
@@ -135,7 +140,7 @@ impl Verdict {
             let text = format!("member {place} completed {completed}, and its fair share is {fair:.0}");
             let is_served = fair / 4.0 <= completed;
             if place == period.leader && 0.0 < offered && workload.is_outpaced_as_leader(member) {
-                is_leader_starved = !is_served;
+                self.exempt(Exemption::OutpacedLeader, !is_served);
             } else {
                 self.require(is_served, Violation::Starvation, text);
             }
@@ -148,15 +153,18 @@ impl Verdict {
         let possible = capacity.min(at_quorum);
         let text = format!("{completed} of {possible:.0} commands");
         self.require(0.8 * possible <= completed as f64, Violation::LowThroughput, text);
-        let mut unknown = Vec::from_iter(period.calls.iter().filter(|call| call.result == Err(ErrorKind::Unknown)));
-        if workload.is_outpaced_as_leader(&workload.members[period.leader]) {
-            self.exempt(Exemption::OutpacedLeader, is_leader_starved || period.calls.len() <= 100 * unknown.len());
-            unknown.retain(|call| call.member != period.leader);
+        let unknown = Vec::from_iter(period.calls.iter().filter(|call| call.result == Err(ErrorKind::Unknown)));
+        let leader = &workload.members[period.leader];
+        let mut active = workload.members.iter().filter(|member| 0.0 < member.share).chain([leader]);
+        let mut percent_max = 1;
+        if workload.is_outpaced_as_leader(leader) || active.any(|member| !workload.is_in_fastest_quorum(member)) {
+            self.exempt(Exemption::LaggingMember, period.calls.len() <= 100 * unknown.len());
+            percent_max = 3;
         }
         let text = format!("{} of {}, first {:?}", unknown.len(), period.calls.len(), unknown.first());
         let text =
             format!("{text}; member {} led at first, and {} elections followed", period.leader, period.elections);
-        self.require(100 * unknown.len() < period.calls.len(), Violation::UnknownOutcomes, text);
+        self.require(100 * unknown.len() < percent_max * period.calls.len(), Violation::UnknownOutcomes, text);
     }
 
     fn exempt(&mut self, exemption: Exemption, is_needed: bool) {
