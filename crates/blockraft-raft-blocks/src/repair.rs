@@ -1,7 +1,8 @@
 //! Finds missing blocks, and fetches them.
 //!
-//! For a batch of missing blocks, the member first reads its own store, which may have been seeded with a copy. It then asks one
-//! connected peer after the other, the least busy first, while other batches go to other peers.
+//! For a batch of missing blocks, the member first verifies the copies in its own store, which may have been seeded. It then asks
+//! one connected peer after the other, the least busy first, while other batches go to other peers. A block that the store says it
+//! lacks is read only if no peer supplies it, since only a read can confirm its loss.
 //!
 //! The check after a start asks the store for every key. The store's label wouldn't reveal single lost blocks.
 
@@ -16,7 +17,7 @@ use parking_lot::Mutex;
 use tokio::time::timeout;
 use tracing::{info, warn};
 
-use crate::backend::{Backend, PAGE_KEYS, damaged};
+use crate::backend::{Backend, PAGE_KEYS, damaged, parse_all};
 use crate::copies::Absence;
 use crate::exchange::{Found, request};
 use crate::key::Key;
@@ -31,6 +32,26 @@ impl<B: Backend> Replica<B> {
         let mut copies = self.copies.write();
         copies.checked(page.next);
         copies.limit_rows(false)
+    }
+
+    /// As [`verify_own`](Self::verify_own), but leaves out the read of a block that the store says it lacks.
+    fn verify_present(&self, keys: Vec<Key>) -> io::Result<Missing> {
+        let ids = parse_all::<B>(&keys)?;
+        let Some(stored) = self.wait_for_read(self.store.has_many(&ids)) else {
+            if let Some(key) = keys.first() {
+                self.note_hanging_read(key);
+            }
+            return Ok(keys.into_iter().map(|key| (key, Some(Absence::Unknown))).collect());
+        };
+        let mut stored = stored.unwrap_or_default().into_iter();
+        let (present, absent): (Vec<Key>, Vec<Key>) = keys.into_iter().partition(|_| stored.next().unwrap_or(true));
+        let mut missing = Missing::from_iter(self.verify_own(present)?.into_iter().map(|(key, own)| (key, Some(own))));
+        for key in absent {
+            if self.copies.read().is_missing(&key)? {
+                missing.insert(key, None);
+            }
+        }
+        Ok(missing)
     }
 
     /// Verifies the store's own copies. Returns the keys that are still missing, with what this member can say about each.
@@ -69,6 +90,9 @@ impl<B: Backend> Replica<B> {
     }
 }
 
+/// Missing blocks, each with what this member can say about it; `None` until it has tried to read its own copy.
+type Missing = BTreeMap<Key, Option<Absence>>;
+
 /// The repairs of one task.
 pub(crate) struct Repairs<B: Backend> {
     replica: Arc<Replica<B>>,
@@ -94,7 +118,7 @@ impl<B: Backend> Repairs<B> {
     pub(crate) async fn run(&self, keys: Vec<Key>) -> io::Result<()> {
         let inquiry = self.replica.copies.read().inquiry();
         let own = keys.clone();
-        let missing = self.replica.spawn(|replica| replica.verify_own(own)).await?;
+        let missing = self.replica.spawn(|replica| replica.verify_present(own)).await?;
         let mut stored = 0;
         if let Some(key) = missing.keys().next() {
             self.log_start(key);
@@ -117,7 +141,7 @@ impl<B: Backend> Repairs<B> {
     }
 
     /// Asks the peers for the blocks, and records what all members say about the rest. Returns the number of stored blocks.
-    async fn fetch(&self, missing: BTreeMap<Key, Absence>, inquiry: u64) -> io::Result<usize> {
+    async fn fetch(&self, missing: Missing, inquiry: u64) -> io::Result<usize> {
         let mut unasked = self.peers.connected();
         let mut total = 0;
         let mut absences = BTreeMap::<(Key, NodeId), Absence>::new();
@@ -140,8 +164,11 @@ impl<B: Backend> Repairs<B> {
                 }
             }
         }
+        let unread = Vec::from_iter(missing.iter().filter(|(_, own)| own.is_none()).map(|(key, _)| key.clone()));
+        let read_late = self.replica.spawn(|replica| replica.verify_own(unread)).await?;
         let others = self.peers.others();
         for (key, own) in missing {
+            let own = own.or_else(|| read_late.get(&key).copied()).unwrap_or(Absence::Unknown);
             let said_by = |peer: &NodeId| absences.get(&(key.clone(), *peer)).copied().unwrap_or(Absence::Unknown);
             let absence = others.iter().map(said_by).fold(own, Absence::min);
             self.replica.copies.write().conclude(&key, absence, inquiry)?;

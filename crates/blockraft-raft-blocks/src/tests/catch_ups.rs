@@ -34,7 +34,7 @@ pub(super) async fn a_member_that_missed_one_percent_receives_those_blocks_and_t
         let (received, list) = (received_bytes(&group), 1_000 * 41);
         assert!((list + 10 * BYTES..=list + 12 * BYTES).contains(&received), "{received}");
         let calls = group.store(3).take_calls();
-        assert_eq!((calls.put_blocks, calls.gets), (10, 10));
+        assert_eq!((calls.put_blocks, calls.gets), (10, 0));
         assert!(group.store(3).blocks() == group.store(1).blocks());
     }
 }
