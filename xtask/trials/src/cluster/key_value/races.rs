@@ -6,7 +6,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
-use anyhow::{Context, Result, anyhow, bail, ensure};
+use anyhow::{Context, Error, Result, anyhow, bail, ensure};
 use xtask::live::disk::Disk;
 use xtask::live::signal::{self, Signal};
 use xtask::live::wait;
@@ -16,7 +16,7 @@ use crate::cluster::key_value::failure::Failure;
 use crate::cluster::key_value::group::{Group, Route};
 use crate::cluster::key_value::judge::Operation;
 use crate::cluster::key_value::member::{Member, PATIENCE};
-use crate::cluster::key_value::protocol::{self, Contents, Protocol};
+use crate::cluster::key_value::protocol::{self, Contents, LostWrite, Protocol};
 
 /// Causes each of `faults` at least once in a running group of three, and continues for `time`.
 pub(crate) fn under_faults(
@@ -34,7 +34,8 @@ pub(crate) fn under_faults(
         count += 1;
     }
     group.leader()?;
-    history.extend(clients.race(group, &mut dice, None, || Ok(()))?);
+    let last_race = clients.race(group, &mut dice, None, || Ok(()));
+    history.extend(last_race.map_err(|error| clients.find_lost_write(group).unwrap_or(error))?);
     let lines: Vec<String> = history.iter().map(|operation| format!("{operation:?}\n")).collect();
     fs::write(group.folder.join("history.txt"), lines.concat())?;
     group.ids().into_iter().try_for_each(|id| clients.check_contents(group, id))?;
@@ -253,6 +254,11 @@ impl Clients {
         self.protocol.check_contents(id, &group[id], &self.contents())?;
         ensure!(is_repaired, "member {id} keeps reporting missing blocks");
         Ok(())
+    }
+
+    /// Members that have noticed a loss may refuse writes. The loss is then the failure to report.
+    fn find_lost_write(&self, group: &Group) -> Option<Error> {
+        group.ids().into_iter().filter_map(|id| self.check_contents(group, id).err()).find(Error::is::<LostWrite>)
     }
 
     /// Fails if the member completes a read or a write that began during `outage`.
