@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use blockraft_blocks::Multihash;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_table::table::Table;
 
-use crate::graph::reach::{Missing, Sight};
+use crate::graph::reach::{Lack, Missing, Sight};
 use crate::graph::vertex::Vertex;
 use crate::reader::CatalogReader;
 use crate::storage::moment::{RowError, sight_in};
@@ -24,6 +25,7 @@ pub struct GraphCheck {
     /// Parents that were on `path` when others were forgotten. Reading them again would multiply the work.
     kept: BTreeSet<Vertex>,
     pub(crate) half_max: usize,
+    lost: BTreeSet<Multihash>,
     missing: Vec<Missing>,
 }
 
@@ -31,8 +33,22 @@ impl GraphCheck {
     /// A walk that begins at `root`.
     #[must_use]
     pub fn new(root: Vertex) -> Self {
-        let (path, kept) = (Vec::new(), BTreeSet::new());
-        Self { ahead: vec![root], followed: Default::default(), path, kept, half_max: HALF_MAX, missing: Vec::new() }
+        Self {
+            ahead: vec![root],
+            followed: Default::default(),
+            path: Vec::new(),
+            kept: BTreeSet::new(),
+            half_max: HALF_MAX,
+            lost: BTreeSet::new(),
+            missing: Vec::new(),
+        }
+    }
+
+    /// Counts these blocks as missing, although the catalog lists them. The walk still follows their links.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_lost(self, lost: BTreeSet<Multihash>) -> Self {
+        Self { lost, ..self }
     }
 
     /// The missing parts, at most [`LIST_LIMIT_MAX`]; `None` while steps are left.
@@ -57,6 +73,10 @@ impl GraphCheck {
                 continue;
             }
             match sight_in(view.as_ref(), keys, &vertex)? {
+                Sight::Known(links) if self.lost.contains(&vertex.multihash) => {
+                    self.missing.push(Missing { vertex, lack: Lack::Block });
+                    self.ahead.extend(links.as_slice().iter().rev());
+                }
                 Sight::Known(links) if links.as_slice().is_empty() => continue,
                 Sight::Known(links) => self.ahead.extend(links.as_slice().iter().rev()),
                 Sight::Lacks(lack) => self.missing.push(Missing { vertex, lack }),

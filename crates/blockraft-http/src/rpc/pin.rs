@@ -10,7 +10,7 @@ use blockraft_blocks::Cid;
 use blockraft_catalog::{Label, ORDER_NOTE, PinRoot, Vertex};
 use blockraft_files::{CidMap, LinkStack};
 use blockraft_node::swarm::SHARED_PREFIX;
-use blockraft_node::{Node, PinError, PinExtent, PinInfo, PinOptions, PinSet, UnpinExtents, UnpinOptions};
+use blockraft_node::{Node, PinError, PinExtent, PinInfo, PinOptions, PinSet, ReadError, UnpinExtents, UnpinOptions};
 use serde_json::{Value, json};
 use tokio::task::coop::consume_budget;
 use tokio::time::sleep;
@@ -186,7 +186,7 @@ pub(crate) async fn update(call: Call) -> Result<Response, Failure> {
     Ok(json(&json!({ "Pins": [text.text(&old), text.text(&new)] })))
 }
 
-/// Looks whether all blocks of each recursive pin are in the catalog. `repo/verify` reads the bytes.
+/// Checks that each block of each recursive pin is in the catalog, and not known to be lost. `repo/verify` reads the bytes.
 pub(crate) async fn verify(call: Call) -> Result<Response, Failure> {
     let (text, node, set) = (call.cid_text()?, call.node().clone(), call.pins()?);
     let (verbose, quiet) = (call.query.flag("verbose", false)?, call.query.flag("quiet", false)?);
@@ -198,13 +198,25 @@ pub(crate) async fn verify(call: Call) -> Result<Response, Failure> {
                 if missing.is_empty() && !verbose {
                     continue;
                 }
+                let lost = if missing.is_empty() { Vec::new() } else { node.unrepairable_blocks() };
                 let bad = missing.iter().map(|missing| {
                     let cid = cid_of(&missing.vertex);
-                    json!({ "Cid": text.text(&cid), "Err": Failure::absent(&cid).message() })
+                    let multihash = missing.vertex.multihash;
+                    let failure = if lost.contains(&multihash) {
+                        Failure::from(ReadError::NoCopy { multihash })
+                    } else {
+                        Failure::absent(&cid)
+                    };
+                    json!({ "Cid": text.text(&cid), "Err": failure.message() })
                 });
                 let bad: Vec<Value> = if quiet { Vec::new() } else { bad.collect() };
                 output.line(&json!({ "Cid": text.text(&root), "Ok": missing.is_empty(), "BadNodes": bad })).await?;
             }
+        }
+        if LOST_LISTED_MAX <= node.scrub_status().unrepairable {
+            return Err(Failure::new(
+                "the node's list of lost blocks is full, so more pins may be broken: run `blockraft scrub`",
+            ));
         }
         Ok(())
     })
@@ -425,6 +437,9 @@ pub(crate) const fn name_of(extent: PinExtent) -> &'static str {
         PinExtent::Recursive => "recursive",
     }
 }
+
+/// The limit of [`Node::unrepairable_blocks`].
+const LOST_LISTED_MAX: usize = 1_024;
 
 /// The time between two lines about the progress of a pin.
 const PROGRESS_PERIOD: Duration = Duration::from_millis(500);

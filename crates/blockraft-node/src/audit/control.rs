@@ -40,12 +40,14 @@ impl Node {
         Ok(audit)
     }
 
-    /// The first blocks and links that this node's catalog lacks below `root`, in a graph of any size.
+    /// The first blocks and links that this node lacks below `root`, in a graph of any size: those that aren't in its
+    /// catalog, and the [unrepairable blocks](Self::unrepairable_blocks).
     ///
     /// # Errors
     /// See [`ReadError`].
     pub async fn missing_below(&self, root: Vertex) -> Result<Vec<Missing>, ReadError> {
-        let mut check = GraphCheck::new(root);
+        let lost = self.shared.reader.scrub.borrow().kept.unrepairable.clone();
+        let mut check = GraphCheck::new(root).with_lost(lost);
         loop {
             check = self.shared.reader.read_aside(move |rows| check.step(rows)).await?;
             if let Some(missing) = check.missing() {

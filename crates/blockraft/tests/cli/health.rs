@@ -146,6 +146,32 @@ fn a_lost_block_is_listed_with_its_pins_and_references_and_heals_when_added_agai
 }
 
 #[test]
+fn pin_verify_names_a_lost_block_until_it_is_added_again() {
+    let (node, http) = LoneNode::start_with_http();
+    let add = |name: &str, byte: u8| {
+        fs::write(node.folder().join(name), [byte; LENGTH]).unwrap();
+        let added = node.done(&["add", "--wrap-with-directory", name]);
+        added.last().unwrap()["cid"].clone()
+    };
+    let broken = add("hit", 7);
+    let intact = add("intact", 8);
+    let leaf = node.put(&[7; LENGTH]);
+    assert!(damage(node.folder(), 7));
+    assert_says(&node.run(&["scrub"]), 1, "no good copy at any member");
+
+    let [pin] = http.rpc("pin/verify").done().try_into().unwrap();
+    assert_eq!((&pin["Cid"], &pin["Ok"]), (&broken, &json!(false)));
+    let [bad] = pin["BadNodes"].as_array().unwrap().as_slice() else { panic!("{pin}") };
+    assert_eq!(bad["Cid"], leaf);
+    assert!(bad["Err"].as_str().unwrap().contains("copy"), "{bad}");
+    assert_eq!(http.rpc("pin/verify?quiet=true").done(), [json!({ "Cid": broken, "Ok": false, "BadNodes": [] })]);
+    assert!(http.rpc("pin/verify?verbose=true").done().contains(&json!({ "Cid": intact, "Ok": true, "BadNodes": [] })));
+
+    add("hit", 7);
+    wait_until("an intact pin", PATIENCE, || http.rpc("pin/verify").done().is_empty());
+}
+
+#[test]
 fn add_with_a_cache_repairs_a_lost_block() {
     let node = LoneNode::start();
     fs::write(node.folder().join("hit"), [7; LENGTH]).unwrap();
