@@ -1,5 +1,6 @@
 //! Reads and changes the cluster's settings through a client.
 
+use core::time::Duration;
 use std::collections::BTreeMap;
 
 use blockraft_catalog::Target;
@@ -7,6 +8,7 @@ use blockraft_client::{Client, Consistency, GraphError};
 use blockraft_http::{Denylist, Hosts};
 use blockraft_member::settings_records::{PIN_EXPIRY_PAUSED, SHORT_VALUE_BYTES_MAX, VALUE_BYTES_MAX};
 use blockraft_member::settings_store::{self, Found};
+use tokio::time::{Instant, sleep};
 
 use crate::cluster_settings::denylists::{INLINE_BYTES_MAX, append_in_catalog, list_text, remove_list, replace_list};
 use crate::cluster_settings::in_force::until_in_force;
@@ -51,6 +53,28 @@ pub async fn deny_in(client: &Client, key: &str, rules: &str) -> Result<(), Clus
         return Err(ClusterSettingError::Invalid(format!("{key} is no denylist")));
     }
     valid(key, rules)?;
+    retry_overtaken(|| append_rules(client, key, rules)).await
+}
+
+/// Repeats a change that derives the new value from the stored one, while concurrent changes overtake it.
+async fn retry_overtaken<T, F>(change: impl Fn() -> F) -> Result<T, ClusterSettingError>
+where
+    F: Future<Output = Result<T, ClusterSettingError>>,
+{
+    for retry in 0..RETRIES_MAX {
+        let started = Instant::now();
+        match Box::pin(change()).await {
+            Err(ClusterSettingError::Overtaken(_)) => {}
+            result => return result,
+        }
+        // Each attempt aborts the one in progress, so the writers must spread out until one runs alone.
+        let pause = started.elapsed().saturating_mul(2 << retry).min(RETRY_PAUSE_MAX);
+        sleep(pause.mul_f64(rand::random())).await;
+    }
+    Box::pin(change()).await
+}
+
+async fn append_rules(client: &Client, key: &str, rules: &str) -> Result<(), ClusterSettingError> {
     let found = read(client, key).await?;
     let is_small = rules.len() <= INLINE_BYTES_MAX;
     let mut list = if is_small { text(&found, key)? } else { Box::pin(list_text(client, key, &found)).await? };
@@ -101,13 +125,17 @@ pub async fn add_sites(client: &Client, sites: &str) -> Result<(), ClusterSettin
     if added.is_empty() {
         return Err(ClusterSettingError::Invalid("there are no sites to append".to_owned()));
     }
+    retry_overtaken(|| insert_sites(client, &added)).await
+}
+
+async fn insert_sites(client: &Client, added: &BTreeMap<String, String>) -> Result<(), ClusterSettingError> {
     let (found, mut all) = sites_to_change(client).await?;
     for (host, name) in added {
-        if let Some(other) = all.get(&host).filter(|other| **other != name) {
+        if let Some(other) = all.get(host).filter(|other| *other != name) {
             let problem = format!("{host} already serves the reference {other}: first run `blockraft site rm {host}`");
             return Err(ClusterSettingError::Invalid(problem));
         }
-        all.insert(host, name);
+        all.insert(host.clone(), name.clone());
     }
     write_sites(client, found, &all).await
 }
@@ -119,6 +147,10 @@ pub async fn add_sites(client: &Client, sites: &str) -> Result<(), ClusterSettin
 pub async fn remove_site(client: &Client, host: &str) -> Result<bool, ClusterSettingError> {
     let mut removed = Hosts::default();
     removed.add_site(host, "any").map_err(|error| ClusterSettingError::Invalid(error.to_string()))?;
+    retry_overtaken(|| remove_sites(client, &removed)).await
+}
+
+async fn remove_sites(client: &Client, removed: &Hosts) -> Result<bool, ClusterSettingError> {
     let (found, mut all) = sites_to_change(client).await?;
     let existed = removed.sites().any(|(normalised, _)| all.remove(normalised).is_some());
     if existed {
@@ -238,3 +270,7 @@ const PLAIN_RULE: &str = "/ipns/placeholder-for-the-rules-of-the-file.invalid/";
 const _: () = assert!(PLAIN_RULE.len() == FILE_RULE.len());
 
 const SITES: &str = "http_sites";
+
+const RETRIES_MAX: u32 = 20;
+
+const RETRY_PAUSE_MAX: Duration = Duration::from_secs(5);

@@ -127,16 +127,33 @@ fn adding_a_site_takes_no_site_of_a_single_node_offline() {
     assert!(run.code == 2 && run.stderr.contains("complete list"), "{}", run.stderr);
 }
 
+/// Runs `command` six times at once, with `$n` from 1 to 6. Each run must succeed.
+#[track_caller]
+fn run_concurrently(node: &LoneNode, command: &str) {
+    let script =
+        format!("for n in 1 2 3 4 5 6; do {command} & runs+=($!); done; for run in ${{runs[@]}}; do wait $run; done");
+    let ran = shell(node.folder()).args(["-ec", &script]).output().unwrap();
+    assert!(ran.status.success(), "{}", String::from_utf8_lossy(&ran.stderr));
+}
+
 #[test]
-fn concurrent_changes_of_sites_lose_no_update() {
+fn concurrent_changes_of_sites_all_take_effect() {
     let node = LoneNode::start();
-    let script = "for host in a b c d; do blockraft site add $host.localhost www & done; wait";
-    let ran = shell(node.folder()).args(["-c", script]).output().unwrap();
-    let (added, said) = (String::from_utf8(ran.stdout).unwrap(), String::from_utf8(ran.stderr).unwrap());
-    let mut added: Vec<String> = added.lines().map(|line| line.replace("added", "www")).collect();
-    added.sort();
-    assert!(!added.is_empty() && added.len() + said.matches("came in between").count() == 4, "{added:?}: {said}");
+    run_concurrently(&node, "blockraft site add $n.localhost www");
+    let added: Vec<_> = (1..=6).map(|n| format!("{n}.localhost  www")).collect();
     assert_eq!(node.run(&["site", "ls"]).text().lines().collect::<Vec<_>>(), added);
+    run_concurrently(&node, "blockraft site rm $n.localhost");
+    assert_eq!(node.run(&["site", "ls"]).text(), "");
+}
+
+#[test]
+fn concurrent_appends_to_a_denylist_all_take_effect_once() {
+    let node = LoneNode::start();
+    run_concurrently(&node, "blockraft config set http_denylist - --append <<< /ipfs/bafkqaaa/$n");
+    let list = node.run(&["config", "get", "http_denylist"]);
+    let mut rules: Vec<_> = list.text().lines().collect();
+    rules.sort_unstable();
+    assert_eq!(rules, (1..=6).map(|n| format!("/ipfs/bafkqaaa/{n}")).collect::<Vec<_>>());
 }
 
 #[test]
