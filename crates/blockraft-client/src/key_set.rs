@@ -47,6 +47,9 @@ pub struct KeyChange {
     pub changed: Vec<NodeId>,
     /// The members where the change is still to be made. Members newer than release 0.5.0 make it by themselves.
     pub left: BTreeMap<NodeId, SwarmError>,
+    /// Whether the change is committed, and a stored key is on a majority of the voters that may have a swarm.
+    #[doc(hidden)]
+    pub is_durable: bool,
 }
 
 /// The times in the records of an IPNS name, in whole seconds, and other options. `None` leaves a value to the node.
@@ -146,12 +149,14 @@ impl Client {
         let group = furthest(&statuses).and_then(|status| status.groups.first());
         let kinds: BTreeMap<_, _> =
             group.iter().flat_map(|group| &group.members).map(|member| (member.node, member.kind)).collect();
+        let is_voter = |node: &NodeId| matches!(kinds.get(node), Some(MemberKind::Voter | MemberKind::Leaving));
+        let voters = kinds.keys().copied().filter(is_voter).collect();
+        let mut releases = statuses.iter().filter_map(|(_, status)| Some(&status.as_ref().ok()?.release));
+        let is_replicated = !releases.any(|release| UNREPLICATED.iter().any(|old| release.starts_with(old)));
         let mut members: BTreeMap<NodeId, Option<StatusError>> = kinds.keys().map(|node| (*node, None)).collect();
         members.extend(statuses.into_iter().map(|(member, status)| (member.node, status.err())));
         if let Some(new) = new_member {
-            members.retain(|node, _| {
-                *node != new && matches!(kinds.get(node), Some(MemberKind::Voter | MemberKind::Leaving))
-            });
+            members.retain(|node, _| *node != new && is_voter(node));
         }
         let mut requests = Vec::new();
         for (node, error) in members {
@@ -162,7 +167,7 @@ impl Client {
                 (node, self.keys_of(node).await)
             });
         }
-        KeyList::of(join_all(requests).await.into_iter().collect())
+        KeyList { voters, is_replicated, ..KeyList::of(join_all(requests).await.into_iter().collect()) }
     }
 
     /// The keys under which a reference is published. One member with a swarm answers, so a member that is down causes no
@@ -235,12 +240,12 @@ impl KeySet {
             Ok(private) => self.at_all(key.id, &others, &SwarmOperation::AddKey(name.to_owned(), Some(private))).await,
             Err(error) => {
                 let left = others.iter().map(|other| (*other, error.clone())).chain(self.list.unasked.clone());
-                KeyChange { id: key.id, changed: Vec::new(), left: left.collect() }
+                KeyChange { id: key.id, changed: Vec::new(), left: left.collect(), is_durable: false }
             }
         };
         change.changed.push(node);
         change.changed.sort();
-        Ok(change)
+        Ok(KeyChange { is_durable: self.list.is_durable_at(&change.changed), ..change })
     }
 
     /// Stores a key on all members. May be repeated.
@@ -257,7 +262,8 @@ impl KeySet {
         };
         let storing = SwarmOperation::AddKey(name.to_owned(), Some(key));
         let (_, key) = self.at_first(first, &storing).await?;
-        Ok(self.at_all(key.id, &self.list.asked, &storing).await)
+        let change = self.at_all(key.id, &self.list.asked, &storing).await;
+        Ok(KeyChange { is_durable: self.list.is_durable_at(&change.changed), ..change })
     }
 
     /// Makes a key the key `self` of one member, which keeps its former key under another name. May be repeated.
@@ -280,7 +286,12 @@ impl KeySet {
     pub async fn copy(&self, name: &str) -> Result<KeyChange, SwarmError> {
         let key = self.list.find(shared(name)?, None)?;
         if key.lacking.is_empty() {
-            return Ok(KeyChange { id: key.id.clone(), changed: Vec::new(), left: self.list.unasked.clone() });
+            return Ok(KeyChange {
+                id: key.id.clone(),
+                changed: Vec::new(),
+                left: self.list.unasked.clone(),
+                is_durable: false,
+            });
         }
         let storing = SwarmOperation::AddKey(name.to_owned(), Some(self.export_from(&key.holders, name).await?));
         Ok(self.at_all(key.id.clone(), &key.lacking, &storing).await)
@@ -328,7 +339,8 @@ impl KeySet {
         let change = self.at_all(key.id.clone(), &key.holders, request).await;
         match key.holders.iter().find_map(|node| change.left.get(node)) {
             Some(error) if change.changed.is_empty() => Err(error.clone()),
-            _ => Ok(change),
+            // A member confirms a removal or a new name only after its record is committed.
+            _ => Ok(KeyChange { is_durable: self.list.is_replicated, ..change }),
         }
     }
 
@@ -416,7 +428,7 @@ impl KeySet {
     }
 
     async fn at_all(&self, id: String, members: &[NodeId], request: &SwarmOperation) -> KeyChange {
-        let mut change = KeyChange { id, changed: Vec::new(), left: self.list.unasked.clone() };
+        let mut change = KeyChange { id, changed: Vec::new(), left: self.list.unasked.clone(), is_durable: false };
         let ask = async |node: NodeId| (node, self.client.ask_member(node, request).await);
         for (node, answer) in join_all(members.iter().copied().map(ask)).await {
             match answer {
@@ -437,6 +449,9 @@ fn shared(name: &str) -> Result<&str, SwarmError> {
     let reason = || format!("the key {SELF_KEY:?} is a member's peer id, and stays with that member");
     if name == SELF_KEY { Err(SwarmError::Invalid { reason: reason() }) } else { Ok(name) }
 }
+
+/// The releases whose members change only their own key files.
+const UNREPLICATED: [&str; 5] = ["0.1.", "0.2.", "0.3.", "0.4.", "0.5."];
 
 /// Far more pages than the keys of a node fill.
 const PAGES_MAX: usize = 1_000;

@@ -274,7 +274,10 @@ async fn copy(keys: &KeySet, only: Option<&str>, output: &mut Output) -> Result<
 /// Prints a change, and the command that finishes it at the other members.
 fn report(name: &str, outcome: &str, change: &KeyChange, later: &str, output: &mut Output) -> Result<Exit, Failure> {
     print(name, outcome, change, output)?;
-    Ok(warn_of_members(change.left.values(), &format!("{later} {}", shell_word(name)), output))
+    let exit = warn_of_members(change.left.values(), &format!("{later} {}", shell_word(name)), output);
+    // A member that refuses, for example because another key has the name there, won't catch up.
+    let is_refusal = |error: &SwarmError| matches!(error, SwarmError::Failed { fault: SwarmFault::Invalid, .. });
+    Ok(if change.is_durable && !change.left.values().any(is_refusal) { Exit::Done } else { exit })
 }
 
 fn print(name: &str, outcome: &str, change: &KeyChange, output: &mut Output) -> Result<(), Failure> {
@@ -292,13 +295,18 @@ fn print(name: &str, outcome: &str, change: &KeyChange, output: &mut Output) -> 
 fn warn_of_members<'a>(errors: impl Iterator<Item = &'a SwarmError>, later: &str, output: &Output) -> Exit {
     let mut exit = Exit::Done;
     for error in errors {
+        if matches!(error, SwarmError::Failed { fault: SwarmFault::Off, .. }) {
+            output.warn(escaped(format_args!(
+                "{}; the member gets no key changes until its swarm is enabled",
+                causes(error)
+            )));
+            continue;
+        }
         output.warn(escaped(format_args!(
             "{}; the member catches up by itself, but with release 0.5.0 or older, run `blockraft key {later}` later",
             causes(error)
         )));
-        if !matches!(error, SwarmError::Failed { fault: SwarmFault::Off, .. }) {
-            exit = exit.max(exit_of(error)).max(Exit::Failed);
-        }
+        exit = exit.max(exit_of(error)).max(Exit::Failed);
     }
     exit
 }
@@ -329,8 +337,9 @@ Examples:
 
 All commands except `list` require the `admin` credentials. No command
 overwrites a key. If a member is skipped, a warning names it, and it gets the
-change when it returns. The exit code is then 1, unless that member's IPFS swarm
-is disabled.
+change when it returns. The exit code is 0 once the change is committed, and a
+new key is on a majority of the voters that may have an IPFS swarm. `copy`, and
+a cluster with a member of release 0.5.0 or older, need all members with a swarm.
 
 A node stores up to 1,000 keys: Ed25519, secp256k1, ECDSA P-256, or RSA of 2,048,
 3,072 or 4,096 bits. A name has at most 64 bytes, with no slash, control

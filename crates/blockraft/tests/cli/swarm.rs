@@ -277,6 +277,41 @@ fn trio_with_swarms(with_swarm: u64) -> Trio {
     trio
 }
 
+#[test]
+fn key_changes_succeed_with_a_warning_while_a_member_is_down() {
+    let mut trio = trio_with_swarms(3);
+    trio.stop(3);
+    trio.put(b"the other members have a leader");
+    let holders = |name: &str| {
+        let file = |node| trio.folder().join(format!("blockraft-data/node-{node}/swarm/keys/{name}"));
+        (1..=3).filter(|node| file(*node).exists()).count()
+    };
+    let change = |arguments: &[&str]| {
+        let run = trio.run(arguments);
+        assert!(run.code == 0 && run.stderr.contains("warning: node 3"), "{arguments:?}: {}", run.stderr);
+        [holders("old"), holders("new")]
+    };
+    assert_eq!(change(&["key", "gen", "old"]), [2, 0]);
+    trio.done(&["key", "export", "old", "--output", "old.key"]);
+    assert_eq!(change(&["key", "rename", "old", "new"]), [0, 2]);
+    assert_eq!(change(&["key", "rm", "new"]), [0, 0]);
+    assert_eq!(change(&["key", "import", "old", "old.key"]), [2, 0]);
+    assert_eq!(trio.run(&["key", "copy"]).code, 1);
+}
+
+#[test]
+fn a_member_without_a_swarm_does_not_count_as_a_copy_of_a_new_key() {
+    let mut trio = trio_with_swarms(2);
+    let run = trio.run(&["key", "gen", "twice"]);
+    assert!(run.code == 0 && run.stderr.contains("until its swarm is enabled"), "{}", run.stderr);
+    assert!(!run.stderr.contains("catches up"), "{}", run.stderr);
+
+    trio.stop(2);
+    trio.put(b"the other members have a leader");
+    let run = trio.run(&["key", "gen", "once"]);
+    assert!(run.code == 1 && run.text().ends_with("stored at node 1\n"), "{}{}", run.text(), run.stderr);
+}
+
 /// The files below `directory` that contain `bytes`.
 fn files_with(directory: &Path, bytes: &[u8]) -> Vec<PathBuf> {
     let mut found = Vec::new();
