@@ -1,7 +1,7 @@
 //! Ends a command at SIGINT, SIGTERM or SIGHUP, after the command has cleaned up.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 use std::time::Duration;
 use std::{fs, io, thread};
 
@@ -9,7 +9,7 @@ use blockraft_client::Client;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
-use signal_hook::flag::register_conditional_default;
+use signal_hook::flag::{register_conditional_default, register_conditional_shutdown};
 use signal_hook::low_level::{emulate_default_handler, exit, raise};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;
@@ -18,17 +18,27 @@ use tracing::info;
 
 use crate::exit::{Exit, Failure};
 
+/// Lets these signals end the first process of a container, which the kernel exempts from their default action.
+pub(crate) fn exit_first_process_at(signals: &[i32]) -> Result<(), Failure> {
+    if std::process::id() == 1 {
+        for &number in signals {
+            register_conditional_shutdown(number, 128 + number, Arc::clone(&IS_FATAL))
+                .map_err(|error| Failure::failed("listening for signals", &error))?;
+        }
+    }
+    Ok(())
+}
+
 /// Runs a command. A signal drops the command, whose values clean up, and then ends the process as that signal does.
 ///
 /// A second signal ends the process at once.
 pub(crate) async fn interruptible(command: impl Future<Output = Result<Exit, Failure>>) -> Result<Exit, Failure> {
-    let is_fatal = Arc::new(AtomicBool::new(false));
-    let signalled = listen(Arc::clone(&is_fatal)).map_err(|error| Failure::failed("listening for signals", &error))?;
+    let signalled = listen().map_err(|error| Failure::failed("listening for signals", &error))?;
     let signal = tokio::select! {
         biased;
         Ok(signal) = signalled => signal,
         ended = Box::pin(command) => {
-            is_fatal.store(true, Ordering::SeqCst);
+            IS_FATAL.store(true, Ordering::SeqCst);
             return ended;
         }
     };
@@ -67,21 +77,22 @@ pub(crate) fn terminate_at_end_of_input() {
     });
 }
 
-fn listen(is_fatal: Arc<AtomicBool>) -> io::Result<oneshot::Receiver<i32>> {
+fn listen() -> io::Result<oneshot::Receiver<i32>> {
     let (ignored, mut signals) = (ignored_signals(), FuturesUnordered::new());
     for number in [SIGHUP, SIGINT, SIGTERM].into_iter().filter(|number| ignored & (1 << (number - 1)) == 0) {
         // Handlers run in the order of their registration: the first signal is judged before the task hears of it.
-        register_conditional_default(number, Arc::clone(&is_fatal))?;
+        register_conditional_default(number, Arc::clone(&IS_FATAL))?;
         let mut arrivals = signal(SignalKind::from_raw(number))?;
         signals.push(async move { arrivals.recv().await.map(|()| number) });
     }
+    IS_FATAL.store(false, Ordering::SeqCst);
     let (tell, signalled) = oneshot::channel();
     tokio::spawn(async move {
         let Some(signal) = signals.next().await.flatten() else { return };
         if tell.send(signal).is_ok() {
             // `timeout` and some shells send one interruption twice: to the process, and to its group.
             sleep(ECHO_TIME).await;
-            is_fatal.store(true, Ordering::SeqCst);
+            IS_FATAL.store(true, Ordering::SeqCst);
             // The command may be blocked, for example by a full pipe.
             sleep(CLEAN_UP_TIME_MAX).await;
         }
@@ -105,6 +116,9 @@ fn die(signal: i32) -> ! {
     }
     exit(128 + signal)
 }
+
+/// Whether a signal ends the process at once, because no command needs to clean up.
+static IS_FATAL: LazyLock<Arc<AtomicBool>> = LazyLock::new(|| Arc::new(AtomicBool::new(true)));
 
 /// The one client of a command that opens imports.
 static IMPORTER: OnceLock<Client> = OnceLock::new();

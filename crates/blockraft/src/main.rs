@@ -44,12 +44,13 @@ use std::time::Duration;
 use std::{io, thread};
 
 use blockraft_server::settings::unknown_variables;
+use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use tokio::runtime::{Builder, Runtime};
 
 use crate::cli::{Asked, Cli, Command};
 use crate::commands::config::ConfigCommand;
 use crate::exit::Failure;
-use crate::interrupt::interruptible;
+use crate::interrupt::{exit_first_process_at, interruptible};
 use crate::output::{Format, Output};
 
 /// Unlike glibc's allocator, mimalloc asks for huge pages. Buffers for blocks then cause fewer page faults.
@@ -83,6 +84,12 @@ fn write_manual(folder: &Path) -> ExitCode {
 }
 
 fn run(cli: Cli, output: &mut Output) -> Result<exit::Exit, Failure> {
+    // The first three commands handle the other signals themselves.
+    exit_first_process_at(match cli.command {
+        Command::Serve(_) | Command::Dev(_) => &[],
+        Command::Bench(_) => &[SIGHUP, SIGTERM],
+        _ => &[SIGHUP, SIGINT, SIGTERM],
+    })?;
     // These report unknown variables with the node's settings.
     if !matches!(cli.command, Command::Serve(_) | Command::Config(ConfigCommand::Show(_) | ConfigCommand::Check(_))) {
         unknown_variables().iter().for_each(|warning| output.warn(warning));

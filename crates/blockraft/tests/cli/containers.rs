@@ -1,17 +1,19 @@
 //! Clusters from one secret, with the commands and variables of the shipped compose file and StatefulSet.
 
+use std::io::{BufRead, BufReader};
+use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::{fs, thread};
 
 use blockraft::data_dir::{DataDir, NodeFile};
 use blockraft_server::recover::data_dir_in;
 use serde_json::{Value, json};
-use signal_hook::consts::SIGHUP;
+use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::flag::register_conditional_default;
 use xtask::live::signal::Signal;
 
 use crate::deployment::Deployment;
-use crate::harness::Run;
+use crate::harness::{LoneNode, Run, shell};
 
 /// Starts the containers in an order, and puts a block.
 fn formed(mut deployment: Deployment, order: [u64; 3]) -> (Deployment, String) {
@@ -64,6 +66,28 @@ fn a_formation_and_a_clean_stop_trace_no_unexpected_node_and_no_error() {
         let traces = deployment.traces(number);
         assert_eq!(traces.contains("received_sighup"), signal == Signal::Hangup, "{traces}");
         assert!(!traces.contains("unexpected node") && !traces.contains("ERROR"), "{traces}");
+    }
+}
+
+#[test]
+fn a_signal_ends_a_command_that_is_the_first_process_of_a_container() {
+    let mut node = LoneNode::start();
+    node.terminate();
+    // Where user namespaces are forbidden, the command runs as an ordinary process.
+    let script = r#"
+        container="unshare --map-root-user --pid --fork"
+        $container true 2> /dev/null || container=
+        BLOCKRAFT_UNKNOWN=1 $container sh -c 'read pid rest < /proc/self/stat; echo $pid >&2; exec blockraft status --wait 60'
+        exit $?
+    "#;
+    for signal in [SIGINT, SIGTERM] {
+        let mut process = shell(node.folder()).args(["-c", script]).stderr(Stdio::piped()).spawn().unwrap();
+        let mut lines = BufReader::new(process.stderr.take().unwrap()).lines().map(Result::unwrap);
+        let pid = lines.next().unwrap();
+        // The program warns of the variable after it has installed its handlers.
+        assert!(lines.next().unwrap().contains("BLOCKRAFT_UNKNOWN"));
+        assert!(Command::new("kill").args([format!("-{signal}"), pid]).status().unwrap().success());
+        assert_eq!(process.wait().unwrap().code(), Some(128 + signal));
     }
 }
 
