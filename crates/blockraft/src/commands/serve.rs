@@ -1,15 +1,16 @@
 //! `blockraft serve`.
 
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::task::{Context, Waker};
 
 use anyhow::anyhow;
 use blockraft::address;
 use blockraft::serve::{self, Removed, ServeOptions, Serving, WhenMissing};
 use blockraft_input::size;
-use blockraft_server::data_dir::is_empty_folder;
+use blockraft_server::data_dir::{DataDir, is_empty_folder};
 use blockraft_server::node::swarm::SwarmStatus;
+use blockraft_server::recover::data_dir_in;
 use blockraft_server::{ClusterPlan, ClusterSecret, ErrorKind, Server, ServerBuilder, cure_for};
 use clap::Args;
 use serde_json::json;
@@ -123,7 +124,8 @@ pub(crate) async fn run(arguments: ServeArguments, output: &mut Output) -> Resul
     streams::start_queues().map_err(|error| Failure::failed("starting the output threads", &error))?;
     let start = Start::of(&arguments)?;
     let has_plan = start.plan.is_some();
-    let attempt = format!("serving {}", start.options.data_dir.display());
+    let data_dir = start.options.data_dir.clone();
+    let attempt = format!("serving {}", data_dir.display());
     terminate_at_hang_up()?;
     if arguments.stop_with_stdin {
         terminate_at_end_of_input();
@@ -147,7 +149,7 @@ pub(crate) async fn run(arguments: ServeArguments, output: &mut Output) -> Resul
         }
         let cure = cure_for(&error).map(|cure| fitted(cure, has_plan));
         if serve::is_missing(&error) {
-            return failure.hint(cure.unwrap_or_else(|| FORM.to_owned()));
+            return failure.hint(cure.or_else(|| node_on_volume(&data_dir)).unwrap_or_else(|| FORM.to_owned()));
         }
         if serve::is_irrecoverable(&error) {
             return failure.hint(FORCED_RECOVERY);
@@ -159,6 +161,13 @@ pub(crate) async fn run(arguments: ServeArguments, output: &mut Output) -> Resul
     };
     served.map_err(failed)?;
     Ok(Exit::Done)
+}
+
+/// The advice if `VOLUME/node`, the image's default, is missing because a backup was restored into the volume itself.
+fn node_on_volume(data_dir: &Path) -> Option<String> {
+    let volume = data_dir.parent().filter(|volume| data_dir.ends_with("node") && volume.file_name().is_some())?;
+    let has_node = data_dir_in(volume).is_ok_and(|found| DataDir::exists(&found));
+    has_node.then(|| format!("{0} holds a node: serve it with `--data {0}`", volume.display()))
 }
 
 /// The advice for this kind of member: one that starts with a secret is replaced by an admission.

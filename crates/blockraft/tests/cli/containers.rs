@@ -264,6 +264,17 @@ fn the_manual_leads_from_a_backup_to_three_members() {
 }
 
 #[test]
+fn the_default_directory_of_the_image_points_to_a_node_that_was_restored_into_the_volume() {
+    let node = LoneNode::start();
+    let serve = || node.run(&["serve", "--data", "volume/node"]).stderr;
+    assert!(serve().contains("--new"));
+    node.done(&["backup", "create", "backups"]);
+    node.done(&["backup", "restore", "backups", "--data", "volume"]);
+    let said = serve();
+    assert!(said.contains("`--data volume`") && !said.contains("--new"), "{said}");
+}
+
+#[test]
 fn with_tls_the_health_checks_pass_and_no_member_is_open() {
     for (deployment, serve) in
         [(Deployment::compose_with_tls(), "serve --name node-1"), (Deployment::kubernetes_with_tls(), "serve")]
