@@ -300,6 +300,20 @@ impl AuthorityFolder {
         self.clients_by(self.copied_records()?.into_iter().map(|copied| copied.record), &BTreeSet::new())
     }
 
+    /// The clients that have revoked keys and no usable one. Only a member's volume knows of revocations.
+    ///
+    /// # Errors
+    /// The copies of the client certificates can't be read.
+    #[doc(hidden)]
+    pub fn revoked_clients(&self) -> Result<BTreeSet<ClientName>, CertificateError> {
+        let revoked = self.copied_records()?.into_iter().filter(|it| it.is_revoked);
+        let mut names: BTreeSet<_> = revoked.map(|it| it.record.name).collect();
+        for client in self.unrevoked_clients()? {
+            names.remove(&client.name);
+        }
+        Ok(names)
+    }
+
     /// The clients by their keys that aren't known to be revoked.
     fn unrevoked_clients(&self) -> Result<Vec<IssuedClient>, CertificateError> {
         let copied = self.copied_records()?;

@@ -1,5 +1,6 @@
 //! `blockraft client`.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use blockraft::certificates::{AuthorityFolder, IssuedClient, Signer};
@@ -70,17 +71,25 @@ pub(crate) fn run(command: &ClientCommand, output: &mut Output) -> Result<Exit, 
         ClientCommand::Renew(RenewArguments { dir, .. }) => folder.renew_client(dir).map(|it| vec![it]),
         ClientCommand::List(_) => folder.clients(),
     };
+    let is_list = matches!(command, ClientCommand::List(_));
+    let revoked = if is_list { folder.revoked_clients() } else { Ok(BTreeSet::new()) };
+    let revoked = revoked.map_err(|error| Failure::certificate(&error))?;
     for IssuedClient { name, validity, signer } in clients.map_err(|error| Failure::certificate(&error))? {
         let days = validity.days_left();
         let (mark, signer) = match signer {
             Signer::Authority => ("", "authority"),
             Signer::Predecessor => (", and is of the old authority", "predecessor"),
         };
-        output.line(
-            format_args!("{name}: {}{mark}", validity::in_words(days)),
-            || json!({ "name": name.as_str(), "certificate_days": days, "signer": signer }),
-        )?;
-        if !matches!(command, ClientCommand::List(_)) && !await_replication(&folder, &name) {
+        let is_revoked = revoked.contains(&name);
+        let state = if is_revoked { " (revoked)" } else { "" };
+        output.line(format_args!("{name}: {}{mark}{state}", validity::in_words(days)), || {
+            let mut client = json!({ "name": name.as_str(), "certificate_days": days, "signer": signer });
+            if is_revoked {
+                client["revoked"] = true.into();
+            }
+            client
+        })?;
+        if !is_list && !await_replication(&folder, &name) {
             output.warn(
                 "only this volume has a record of the new key so far; its member replicates the record once it \
                  runs this release and reaches a quorum",
@@ -112,4 +121,4 @@ clients within seconds, so any member's volume works for --ca. `issue` and
 
 JSON: {\"name\", \"certificate_days\": days until the newest certificate expires
   (negative if expired), \"signer\": \"authority\", or \"predecessor\" if the previous
-  CA signed it}";
+  CA signed it, \"revoked\": true, only if the volume knows all its keys as revoked}";

@@ -56,8 +56,12 @@ fn a_name_issued_on_two_members_is_listed_and_revoked_after_all_volumes_were_rep
         let is_refused = || deployment.exec(0, &format!("ls --client {client}")).stderr.contains("reported as lost");
         wait_until("refusing the client", PATIENCE, is_refused);
     }
-    let is_free = || deployment.exec(1, "client issue laptop --ca volume-1 --out third").code == 0;
-    wait_until("freeing the name", PATIENCE, is_free);
+    let list = "client list --ca volume-1";
+    let revoked = || deployment.done(1, list).iter().map(|client| client["revoked"].clone()).collect::<Value>();
+    wait_until("marking the client", PATIENCE, || revoked() == json!([null, true]));
+    assert!(deployment.exec(1, list).text().ends_with(" (revoked)\n"));
+    deployment.done(1, "client issue laptop --ca volume-1 --out third");
+    assert_eq!(revoked(), json!([null, null]));
 }
 
 #[test]
