@@ -241,18 +241,22 @@ fn the_manual_leads_from_a_backup_to_three_members() {
     let page = include_str!("../../../../docs/setup/containers.md");
     let section = page.split("\n## ").find(|section| section.starts_with("Back up and restore")).unwrap();
     let section = section.replace("\\\n    ", "");
-    for line in section.lines().filter_map(|line| line.strip_prefix("$ docker compose ")) {
-        match line {
+    let lines = section.lines().filter(|line| line.starts_with("$ docker compose "));
+    for line in lines.flat_map(|line| line.trim_start_matches("$ ").split(" && ")) {
+        match line.trim_start_matches("docker compose ") {
+            // Only the user of a container needs this.
+            "chmod 644 secrets/new" => {}
+            "mv secrets/new secrets/cluster" => fs::rename(deployment.path("new"), deployment.path("secret")).unwrap(),
             "down --volumes" => (0..3).for_each(|number| deployment.wipe(number)),
             "up --detach" => (0..3).for_each(|number| deployment.start(number)),
             _ => {
                 let command = line.split_once(" node-1 ").unwrap().1.trim_start_matches("blockraft ");
                 let command = command.replace("/data", "volume-0").replace("/backups", "backups").replace("/key/", "");
-                let redirected = command.strip_suffix(" > secrets/cluster");
+                let redirected = command.strip_suffix(" > secrets/new");
                 let run = deployment.exec(0, redirected.unwrap_or(&command));
                 assert_eq!(run.code, 0, "{line}: {}", run.stderr);
                 if redirected.is_some() {
-                    fs::write(deployment.path("secret"), run.stdout).unwrap();
+                    fs::write(deployment.path("new"), run.stdout).unwrap();
                 }
             }
         }
