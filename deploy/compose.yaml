@@ -9,6 +9,7 @@ x-member: &member
   # Docker's default log has no size limit, and shares a disk with the volumes.
   logging: {driver: local, options: {max-size: 20m, max-file: "5"}}
   secrets: [cluster]
+  # Add your settings here. A blockraft.toml on the volume is deleted when its member is replaced.
   environment: &environment
     BLOCKRAFT_MEMBERS: node-1=node-1:4001,node-2=node-2:4001,node-3=node-3:4001
     BLOCKRAFT_SECRET_FILE: /run/secrets/cluster

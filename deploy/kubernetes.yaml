@@ -38,6 +38,7 @@ spec:
           image: localhost/blockraft
           imagePullPolicy: IfNotPresent
           args: [serve]
+          # Add your settings here. A blockraft.toml on the volume is deleted when its member is replaced.
           env:
             - name: BLOCKRAFT_NAME
               valueFrom:
