@@ -4,6 +4,7 @@
 //! Each manifest copies these references from its dump, so the link survives when the backups in between are pruned. The
 //! formation is restored too, so all related clusters share it.
 
+use blockraft_catalog::Reserved;
 use blockraft_catalog::dump::DumpPage;
 use blockraft_packs::manifest::Backup;
 use blockraft_types::Position;
@@ -25,4 +26,4 @@ pub(crate) fn descends(one: &Backup, next: &Backup) -> bool {
 /// The prefix of the references that become [`Backup::ancestors`]. The cluster's id follows, and the
 /// [record](blockraft_catalog::Target::record) is the position.
 #[doc(hidden)]
-pub const ANCESTOR_REFERENCES: &str = "blockraft/ancestor/";
+pub const ANCESTOR_REFERENCES: &str = Reserved::ANCESTORS;

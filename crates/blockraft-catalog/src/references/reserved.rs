@@ -1,8 +1,19 @@
 //! The references in which the program stores its own records.
 
 /// Declares the kinds in one table, so that none can be missing from a restore's list.
+///
+/// The released enum is exhaustive and can't grow, so a new kind goes under `constants`.
 macro_rules! kinds {
-    ($($(#[$doc:meta])* $kind:ident = $name:literal, $on_restore:ident;)*) => {
+    (
+        variants { $($(#[$doc:meta])* $kind:ident = $name:literal, $on_restore:ident;)* }
+        constants { $($(#[$const_doc:meta])* $constant:ident = $const_name:literal, $const_on_restore:ident;)* }
+    ) => {
+        /// The prefix of each kind, and what a restore does with it.
+        const KINDS: &[(&str, OnRestore)] = &[
+            $((Reserved::$kind.prefix(), OnRestore::$on_restore),)*
+            $((Reserved::$constant, OnRestore::$const_on_restore),)*
+        ];
+
         /// A kind of reserved reference.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum Reserved {
@@ -10,7 +21,11 @@ macro_rules! kinds {
         }
 
         impl Reserved {
-            const ALL: &[(Self, OnRestore)] = &[$((Self::$kind, OnRestore::$on_restore),)*];
+            $(
+                $(#[$const_doc])*
+                #[doc(hidden)]
+                pub const $constant: &str = concat!("blockraft/", $const_name);
+            )*
 
             /// The prefix of this kind's names. Without a final slash, it is the name of the kind's only reference.
             #[must_use]
@@ -24,44 +39,60 @@ macro_rules! kinds {
 }
 
 kinds! {
-    /// The rounds, results and alarm of catalog comparisons.
-    Audit = "audit/", Dropped;
-    /// A revoked key. A restored cluster has a new certificate authority, which never signed it.
-    RevokedKey = "lost-key/", Dropped;
-    /// An HTTP token.
-    Token = "token/", KeptWithTokens;
-    /// The bytes that a token has uploaded.
-    TokenUsage = "usage/", KeptWithTokens;
-    /// The time of the last backup.
-    LastBackup = "backup", Kept;
-    /// What distinguishes this cluster's backups from those of an earlier cluster with the same id.
-    Formation = "formation", Kept;
-    /// The root of MFS.
-    MfsRoot = "files", Kept;
-    /// The members that wait to change MFS.
-    MfsQueue = "files-queue", Kept;
-    /// The times at which a user's reference changed.
-    ReferenceTimes = "ref-time/", Kept;
-    /// What an IPNS name is bound to.
-    IpnsName = "name/", Kept;
-    /// The head of a cluster setting.
-    Setting = "config/", Kept;
-    /// A part of a cluster setting's value.
-    SettingPart = "config-part/", Kept;
-    /// The digests of a member's own settings.
-    MemberSettings = "config-member/", Kept;
-    /// Marks a member that has sites to serve, but no gateway.
-    NoGateway = "no-gateway/", Kept;
-    /// The public address of a member's gateway.
-    Gateway = "gateway/", Kept;
-    /// Marks a member that fetches from the IPFS network.
-    Fetcher = "fetcher/", Kept;
-    /// A pin that is being fetched.
-    FetchJob = "fetch/", Kept;
-    /// Further details of a fetch job.
-    FetchNote = "fetch-note/", Kept;
-    /// The member whose turn it is to rebuild its catalog.
-    Rebuild = "rebuild", Kept;
+    variants {
+        /// The rounds, results and alarm of catalog comparisons.
+        Audit = "audit/", Dropped;
+        /// A revoked key. A restored cluster has a new certificate authority, which never signed it.
+        RevokedKey = "lost-key/", Dropped;
+        /// An HTTP token.
+        Token = "token/", KeptWithTokens;
+        /// The bytes that a token has uploaded.
+        TokenUsage = "usage/", KeptWithTokens;
+        /// The time of the last backup.
+        LastBackup = "backup", Kept;
+        /// What distinguishes this cluster's backups from those of an earlier cluster with the same id.
+        Formation = "formation", Kept;
+        /// The root of MFS.
+        MfsRoot = "files", Kept;
+        /// The members that wait to change MFS.
+        MfsQueue = "files-queue", Kept;
+        /// The times at which a user's reference changed.
+        ReferenceTimes = "ref-time/", Kept;
+        /// What an IPNS name is bound to.
+        IpnsName = "name/", Kept;
+        /// The head of a cluster setting.
+        Setting = "config/", Kept;
+        /// A part of a cluster setting's value.
+        SettingPart = "config-part/", Kept;
+        /// The digests of a member's own settings.
+        MemberSettings = "config-member/", Kept;
+        /// Marks a member that has sites to serve, but no gateway.
+        NoGateway = "no-gateway/", Kept;
+        /// The public address of a member's gateway.
+        Gateway = "gateway/", Kept;
+        /// Marks a member that fetches from the IPFS network.
+        Fetcher = "fetcher/", Kept;
+        /// A pin that is being fetched.
+        FetchJob = "fetch/", Kept;
+        /// Further details of a fetch job.
+        FetchNote = "fetch-note/", Kept;
+        /// The member whose turn it is to rebuild its catalog.
+        Rebuild = "rebuild", Kept;
+    }
+    constants {
+        /// Marks a cluster as replaced in its bucket.
+        REPLACED = "replaced", Dropped;
+        /// The records of issued client keys. A restored cluster has a new certificate authority.
+        CLIENTS = "client/", Dropped;
+        /// The members' names. A restored cluster assigns ids again.
+        MEMBER_NAMES = "member/", Dropped;
+        /// The IPNS keys' names and tombstones. The members of a restored cluster record the key files that they have.
+        KEYS = "key/", Dropped;
+        /// Marks a member that needs no token on loopback, although owners have tokens.
+        OPEN_LOOPBACK = "open-loopback/", Kept;
+        /// The clusters that this one was restored from.
+        ANCESTORS = "ancestor/", Kept;
+    }
 }
 
 /// What a restore or a takeover does with a kind of reserved reference.
@@ -76,26 +107,8 @@ pub enum OnRestore {
 }
 
 impl Reserved {
-    /// The prefix of all reserved names. `blockraft-backup` also has names here, below `ancestor/`, which a restore keeps.
+    /// The prefix of all reserved names.
     pub const NAMESPACE: &str = "blockraft/";
-
-    /// The reference that marks a cluster as replaced in its bucket. A restore drops it. It isn't a variant, because
-    /// this enum is exhaustive.
-    #[doc(hidden)]
-    pub const REPLACED: &str = "blockraft/replaced";
-
-    /// The prefix of the records of issued client keys. A restore drops them, as it does revoked keys.
-    #[doc(hidden)]
-    pub const CLIENTS: &str = "blockraft/client/";
-
-    /// The prefix of the members' names. A restore drops them, because the new cluster assigns ids again.
-    #[doc(hidden)]
-    pub const MEMBER_NAMES: &str = "blockraft/member/";
-
-    /// The prefix of the IPNS keys' names and tombstones. A restore drops them, and the new members record the key files
-    /// that they have.
-    #[doc(hidden)]
-    pub const KEYS: &str = "blockraft/key/";
 
     /// Whether a name is reserved, possibly for a kind of a later release.
     #[must_use]
@@ -107,9 +120,7 @@ impl Reserved {
 impl OnRestore {
     /// The prefixes of the kinds that are treated this way.
     pub fn prefixes(self) -> impl Iterator<Item = &'static str> {
-        let kinds = Reserved::ALL.iter().filter(move |(_, on_restore)| *on_restore == self);
-        let later = [Reserved::REPLACED, Reserved::CLIENTS, Reserved::MEMBER_NAMES, Reserved::KEYS];
-        kinds.map(|(kind, _)| kind.prefix()).chain(later.into_iter().filter(move |_| self == Self::Dropped))
+        KINDS.iter().filter(move |(_, on_restore)| *on_restore == self).map(|(prefix, _)| *prefix)
     }
 }
 
@@ -122,8 +133,11 @@ mod tests {
         let all = || {
             [OnRestore::Kept, OnRestore::KeptWithTokens, OnRestore::Dropped].into_iter().flat_map(OnRestore::prefixes)
         };
-        for dropped in [Reserved::REPLACED, Reserved::CLIENTS, Reserved::MEMBER_NAMES, Reserved::KEYS] {
+        for dropped in ["blockraft/replaced", "blockraft/client/", "blockraft/member/", "blockraft/key/"] {
             assert!(OnRestore::Dropped.prefixes().any(|prefix| prefix == dropped));
+        }
+        for kept in ["blockraft/open-loopback/", "blockraft/ancestor/"] {
+            assert!(OnRestore::Kept.prefixes().any(|prefix| prefix == kept));
         }
         for prefix in OnRestore::Dropped.prefixes().chain(OnRestore::KeptWithTokens.prefixes()) {
             assert!(Reserved::covers(prefix));
