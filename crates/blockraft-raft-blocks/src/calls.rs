@@ -1,4 +1,4 @@
-//! One call for each common task of a member that replicates a [`CidStore`].
+//! One call for each common task of a member that replicates a [`CidStore`](crate::CidStore).
 
 use std::io;
 
