@@ -53,7 +53,9 @@ pub(super) trait Sample {
         assert_eq!(try_join_all(deletes).await.unwrap(), vec![false; Self::DELETED]);
 
         // The same multihash under another codec is another block.
-        let (old, bytes) = expected.pop_first().unwrap();
+        let has_one_cid = |cid: &&Cid| expected.keys().filter(|other| other.hash() == cid.hash()).count() == 1;
+        let old = *expected.keys().find(has_one_cid).unwrap();
+        let bytes = expected.remove(&old).unwrap();
         let new = Cid::new_v1(GIT_RAW, *old.hash());
         assert!(nodes[1].append_entry(CidCommand::put(new, bytes.clone()).unwrap()).await.unwrap());
         assert!(nodes[2].append_entry(CidCommand::delete(old)).await.unwrap());
