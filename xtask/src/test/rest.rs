@@ -28,6 +28,7 @@ pub(crate) fn check(workspace: &Workspace, runner: &Runner<'_>, seeds: Seeds) ->
     let mut functions = functions::all(workspace, seeds)?;
     let for_mutations = Selection::find(workspace)?;
     functions.retain(|function| !for_mutations.names().any(|name| *name == function.name));
+    functions.retain(|function| !function.file.starts_with(OWN_STEPS));
     let mut errors = overlaps_and_gaps(&fast, &rest, &all, &functions);
     // Other platforms leave some tests out with `cfg`.
     if cfg!(all(target_os = "linux", target_arch = "x86_64")) {
@@ -77,6 +78,9 @@ fn key_of_function(function: &TestFunction) -> (&str, &str) {
 fn key_of_test(test: &CompiledTest) -> (&str, &str) {
     (&test.package, test.name.rsplit("::").next().unwrap_or_default())
 }
+
+/// The steps `ccache` and `large-object` run these tests by name.
+const OWN_STEPS: &str = "crates/build-cache/tests/acceptance";
 
 #[cfg(test)]
 mod tests {
