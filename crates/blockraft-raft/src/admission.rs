@@ -271,7 +271,11 @@ impl Window {
 
     /// Whether a batch that has `calls` with `commands` takes a further call of `next` commands.
     pub(crate) const fn takes(&self, calls: usize, commands: usize, next: usize) -> bool {
-        calls < self.calls_min || commands < self.batch && self.used + commands + next <= self.commands
+        let total = self.used + commands + next;
+        // A single writer's only batch may exceed its size only if a second one still fits, or the group would idle.
+        let is_alone = self.used == 0 && !self.has_others;
+        let spare = if is_alone && self.batch < commands + next { next } else { 0 };
+        calls < self.calls_min || commands < self.batch && total + spare <= self.commands
     }
 }
 
