@@ -24,6 +24,7 @@ const CAUGHT_BY: &[(&str, fn())] = &[
     ("WholeBacklogJoined", admission::tests::joined_commits_take_a_quarter_of_the_timeout),
     ("TwoBatchesForNoDistance", service::a_nearby_writer_pays_a_high_fixed_cost_once_per_window),
     ("TransitCountsAsBacklog", service::a_distant_fast_writer_keeps_a_slower_majority_busy),
+    ("FirstBatchFillsWindow", service::a_distant_fast_writer_keeps_a_slower_majority_busy),
     ("PauseTakenForLatency", admission::tests::one_slow_batch_of_a_single_writer_refuses_nothing),
     ("RefusedBatchFloodsLeader", overload::a_follower_backs_off_while_the_log_of_the_leader_is_full),
     ("BatchesStartTogether", admission::tests::a_long_batch_delays_the_next_until_a_sample),

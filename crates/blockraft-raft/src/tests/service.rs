@@ -82,7 +82,10 @@ fn a_fast_writer_of_large_calls_keeps_a_slower_majority_busy() {
 pub(super) fn a_distant_fast_writer_keeps_a_slower_majority_busy() {
     let mut workload = plain(&[(0.0067, 0.0), (0.0026, 1.0), (0.0072, 0.0)]);
     workload.members.iter_mut().for_each(|member| member.delay = 0.04);
-    assert_served(&Workload { call_sizes: vec![30], ..workload });
+    for call_size in [30, 35] {
+        workload.call_sizes = vec![call_size];
+        assert_served(&workload);
+    }
 }
 
 #[test]
