@@ -129,8 +129,13 @@ impl<B: Backend> Copies<B> {
         match self.list.find(key)? {
             Some(listed) => self.hold(&listed, block),
             None if self.ownership.is_joining() => Ok(()),
-            // An earlier process may have stored it.
-            None => self.restore_deleted(key).map(|()| self.removals.request_scan()),
+            None => {
+                // An earlier process may have stored it, and a power cut may then have torn the file of another CID.
+                if let Some(alias) = self.list.first_alias(Set::Listed, key)? {
+                    self.hold(&alias, block)?;
+                }
+                self.restore_deleted(key).map(|()| self.removals.request_scan())
+            }
         }
     }
 

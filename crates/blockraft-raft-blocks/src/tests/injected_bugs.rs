@@ -37,6 +37,10 @@ fn each_injected_bug_of_a_replicated_block_store_fails_a_test() {
         ("LogNotSalvaged", catch_ups::a_member_keeps_the_blocks_of_the_log_that_a_list_replaces),
         ("SalvageUnflushed", flushes::salvaged_blocks_survive_a_power_cut),
         ("SalvageLeavesDeletedBlocks", catch_ups::a_member_keeps_the_blocks_of_the_log_that_a_list_replaces),
+        (
+            "SalvageIgnoresSharedCopy",
+            multihashes::a_replaced_log_repairs_the_shared_copy_that_the_put_of_a_deleted_cid_has_torn,
+        ),
         ("ReceivedListTrusted", catch_ups::a_seeded_member_verifies_its_copy_and_fetches_the_rest),
         ("OwnCopyUnverified", catch_ups::a_seeded_member_verifies_its_copy_and_fetches_the_rest),
         ("MissingSetNotInSnapshot", flushes::a_restart_does_not_trust_the_copy_of_a_missing_block),

@@ -78,3 +78,12 @@ pub(super) fn a_held_block_that_has_displaced_a_shared_copy_outlasts_the_delete_
     blocks.apply(delete(2));
     store.assert_holds([1]);
 }
+
+#[test]
+pub(super) fn a_replaced_log_repairs_the_shared_copy_that_the_put_of_a_deleted_cid_has_torn() {
+    let (blocks, store) = by_multihash([1]);
+    store.damage(&cid(1));
+    blocks.0.salvage(&put_as(version_0(1), 1)).unwrap();
+    blocks.0.finish_salvage().unwrap();
+    store.assert_holds([1]);
+}

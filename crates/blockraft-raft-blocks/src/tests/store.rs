@@ -41,6 +41,8 @@ pub(super) struct Content {
     has_got_wrong_bytes: bool,
     /// The keys whose copy can't be read until it is deleted or replaced.
     pub(super) unreadable: BTreeSet<Cid>,
+    /// The blocks whose unreadable copy a put has replaced. Only the repair that a read has started does that.
+    pub(super) repaired_in_place: BTreeSet<Cid>,
     /// Whether a put replaces a present copy, for which it needs free space.
     pub(super) replaces_copies: bool,
     /// Whether all CIDs of a block share one copy, under the raw CID.
@@ -216,6 +218,9 @@ impl CidStore for Store {
                             return Err(io::Error::from(io::ErrorKind::StorageFull).into());
                         }
                         let earlier = content.blocks.insert(key, bytes.clone());
+                        if earlier.is_some() && (content.has_hanging_reads || content.unreadable.contains(&key)) {
+                            content.repaired_in_place.insert(*cid);
+                        }
                         content.note_write(key, earlier);
                     }
                 }

@@ -56,6 +56,9 @@ impl<A: TestApp> Nemesis<'_, A> {
         self.start_stopped().await;
         self.reveal_damage().await;
         for id in self.group.listed.clone() {
+            // As the crate's documentation says, only a read finds a repair that a read has started and a power cut has torn.
+            let repaired = Vec::from_iter(self.group.store(id).0.lock().repaired_in_place.clone());
+            self.read_copies(id, &repaired).await;
             self.group.until_missing(id, 0).await;
         }
         let mut lists = BTreeSet::new();
@@ -107,15 +110,19 @@ impl<A: TestApp> Nemesis<'_, A> {
     /// It reads no copy that a power cut has torn or that a store was seeded with: members must find those by themselves.
     pub(super) async fn reveal_damage(&self) {
         for (id, number) in &self.rotten {
-            let Some(node) = self.group.nodes.get(id) else { continue };
-            let read = |app: &A| {
-                let blocks = app.cid_blocks();
-                for cid in Known::new(*number).cids {
-                    let _an_error_reveals_it_too = blocks.0.wait(blocks.0.lookup(&key(&cid)));
-                }
-            };
-            until(async || node.stopped().now_or_never().is_some() || node.read_stale(read).await.is_ok()).await;
+            self.read_copies(*id, &Known::new(*number).cids).await;
         }
+    }
+
+    async fn read_copies(&self, id: u64, cids: &[Cid]) {
+        let Some(node) = self.group.nodes.get(&id) else { return };
+        let read = |app: &A| {
+            let blocks = app.cid_blocks();
+            for cid in cids {
+                let _an_error_reveals_it_too = blocks.0.wait(blocks.0.lookup(&key(cid)));
+            }
+        };
+        until(async || node.stopped().now_or_never().is_some() || node.read_stale(read).await.is_ok()).await;
     }
 }
 
