@@ -9,6 +9,7 @@ use tokio::time::Instant;
 
 use crate::cid_blocks::{CidBackend, key};
 use crate::replica::Replica;
+use crate::rows::Set;
 use crate::tests::faults::clients::Known;
 use crate::tests::faults::nemesis::{Nemesis, SLOW_WRITE_MAX};
 use crate::tests::group::{TestApp, pass, until};
@@ -56,9 +57,7 @@ impl<A: TestApp> Nemesis<'_, A> {
         self.start_stopped().await;
         self.reveal_damage().await;
         for id in self.group.listed.clone() {
-            // As the crate's documentation says, only a read finds a repair that a read has started and a power cut has torn.
-            let repaired = Vec::from_iter(self.group.store(id).0.lock().repaired_in_place.clone());
-            self.read_copies(id, &repaired).await;
+            self.read_doubtful_copies(id).await;
             self.group.until_missing(id, 0).await;
         }
         let mut lists = BTreeSet::new();
@@ -112,6 +111,16 @@ impl<A: TestApp> Nemesis<'_, A> {
         for (id, number) in &self.rotten {
             self.read_copies(*id, &Known::new(*number).cids).await;
         }
+    }
+
+    /// Only a read finds a torn copy if a read has started its repair, or if it came with a volume that no label tells apart.
+    async fn read_doubtful_copies(&self, id: u64) {
+        let store = &self.group.stores[&id];
+        let mut cids = Vec::from_iter(store.0.lock().repaired_in_place.clone());
+        if store.0.lock().is_swapped_unnoticed {
+            cids.extend(self.processes.borrow()[&id].replica.list(Set::Listed, None));
+        }
+        self.read_copies(id, &cids).await;
     }
 
     async fn read_copies(&self, id: u64, cids: &[Cid]) {

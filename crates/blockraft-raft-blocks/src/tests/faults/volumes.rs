@@ -51,6 +51,9 @@ impl<A: TestApp> Nemesis<'_, A> {
         self.reveal_damage().await;
         let first = self.take_volume(id).await;
         let second = self.take_volume(other).await;
+        if [&first, &second].iter().all(|store| store.0.lock().owner.is_none()) {
+            [&first, &second].iter().for_each(|store| store.0.lock().is_swapped_unnoticed = true);
+        }
         self.group.stores.insert(id, second);
         self.group.stores.insert(other, first);
         let swapped = |member| if member == id { other } else { id };
