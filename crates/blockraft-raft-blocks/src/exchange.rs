@@ -40,8 +40,8 @@ pub(crate) struct Outcome {
     pub(crate) covered: usize,
     pub(crate) stored: usize,
     pub(crate) absences: Vec<(Key, Absence)>,
-    /// Blocks that arrived intact, but that the store can't read back. Another peer's copy wouldn't help.
-    pub(crate) unreadable: Vec<Key>,
+    /// Blocks that arrived intact, but that the store can't read back or mustn't get yet. Another peer's copy wouldn't help.
+    pub(crate) unstored: Vec<Key>,
     pub(crate) is_store_full: bool,
 }
 
@@ -136,6 +136,14 @@ impl<B: Backend> Replica<B> {
         let _writing = self.writes.lock();
         // A put would bring back a block that was deleted in the meantime.
         blocks.retain(|(key, _)| self.copies.read().is_missing(key).unwrap_or(false));
+        if !self.copies.read().may_store_fetched() {
+            for (key, block) in blocks {
+                let waiters = self.copies.write().fetched_early(&key);
+                waiters.into_iter().for_each(|waiter| waiter(B::bytes(&block).clone()));
+                outcome.unstored.push(key);
+            }
+            return Ok(outcome);
+        }
         let (keys, blocks): (Vec<Key>, Vec<B::Block>) = blocks.into_iter().unzip();
         if keys.is_empty() {
             return Ok(outcome);
@@ -158,7 +166,7 @@ impl<B: Backend> Replica<B> {
                 continue;
             };
             copies.fetched_in_vain(&key, error)?.into_iter().for_each(|waiter| waiter(B::bytes(&block).clone()));
-            outcome.unreadable.extend(stored.is_ok().then_some(key));
+            outcome.unstored.extend(stored.is_ok().then_some(key));
         }
         copies.limit_rows(false).map(|()| outcome)
     }

@@ -145,9 +145,9 @@ impl<B: Backend> Repairs<B> {
         let mut unasked = self.peers.connected();
         let mut total = 0;
         let mut absences = BTreeMap::<(Key, NodeId), Absence>::new();
-        let mut unreadable = BTreeSet::new();
+        let mut unstored = BTreeSet::new();
         while let Some(peer) = self.least_busy(&mut unasked) {
-            let mut keys = Vec::from_iter(missing.keys().filter(|key| !unreadable.contains(*key)).cloned());
+            let mut keys = Vec::from_iter(missing.keys().filter(|key| !unstored.contains(*key)).cloned());
             loop {
                 keys.retain(|key| self.replica.copies.read().is_missing(key).unwrap_or(false));
                 let Some(response) = self.ask(peer, &keys).await? else { break };
@@ -156,7 +156,7 @@ impl<B: Backend> Repairs<B> {
                 total += outcome.stored;
                 *self.fetched.lock().get_or_insert(0) += outcome.stored;
                 absences.extend(outcome.absences.into_iter().map(|(key, absence)| ((key, peer), absence)));
-                unreadable.extend(outcome.unreadable);
+                unstored.extend(outcome.unstored);
                 keys.drain(..if outcome.covered == 0 { keys.len() } else { outcome.covered });
                 if outcome.is_store_full {
                     keys.retain(|key| self.replica.copies.read().is_awaited(key));

@@ -126,6 +126,17 @@ impl<B: Backend> Copies<B> {
         Ok(is_current)
     }
 
+    /// A power cut may tear a fetched copy. The next start notices that only if the saved state has the block as missing.
+    pub(crate) fn may_store_fetched(&self) -> bool {
+        self.is_checked()
+    }
+
+    /// A block has arrived that mustn't be stored yet. Returns the reads that wait for it.
+    pub(crate) fn fetched_early(&mut self, key: &Key) -> Vec<Waiter> {
+        self.queue.add(key);
+        self.queue.take_waiters(key)
+    }
+
     /// The store has taken a fetched block, and can read it.
     pub(crate) fn fetched(&mut self, key: &Key, block: &B::Block) -> io::Result<()> {
         self.has_refused_fetched = false;
@@ -215,7 +226,7 @@ impl<B: Backend> Copies<B> {
     }
 
     /// The next batch of missing blocks, if one may start. Each peer gets two, so that it sends one while this member stores the
-    /// other. Reads may add two more, and only they fetch blocks before the check after a start has ended.
+    /// other. Reads may add two more, and only they fetch blocks, without storing them, before the check after a start has ended.
     pub(crate) fn begin_repair(&mut self, peers: usize) -> io::Result<Option<Vec<Key>>> {
         if !self.has_queued_repairs() {
             return Ok(None);

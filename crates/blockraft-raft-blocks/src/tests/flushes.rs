@@ -36,6 +36,18 @@ pub(super) fn a_fetched_block_is_missing_until_it_is_flushed() {
 }
 
 #[test]
+pub(super) fn a_block_is_not_stored_before_the_check_after_a_start_has_ended() {
+    let (source, _) = with([1]);
+    let (mut blocks, store) = with([]);
+    restore(&mut blocks, &bytes(source.local_snapshot().unwrap())).unwrap();
+    let keys = vec![Key::new(&cid(1).to_bytes())];
+    blocks.0.find_missing(&keys).unwrap();
+    let response = source.0.respond(&postcard::to_extend(&keys, Vec::new()).unwrap());
+    assert_eq!(blocks.0.store_response(&keys, &response).unwrap().unstored, keys);
+    store.assert_holds([]);
+}
+
+#[test]
 pub(super) fn the_table_is_not_written_if_the_flush_of_the_store_fails() {
     let (store, table) = (Store::default(), MemoryTable::new());
     let mut blocks = Cids::on_disk(store.clone(), table.clone()).unwrap();

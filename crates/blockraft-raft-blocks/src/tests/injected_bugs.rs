@@ -41,6 +41,7 @@ fn each_injected_bug_of_a_replicated_block_store_fails_a_test() {
             "SalvageIgnoresSharedCopy",
             multihashes::a_replaced_log_repairs_the_shared_copy_that_the_put_of_a_deleted_cid_has_torn,
         ),
+        ("EarlyFetchStored", flushes::a_block_is_not_stored_before_the_check_after_a_start_has_ended),
         ("ReceivedListTrusted", catch_ups::a_seeded_member_verifies_its_copy_and_fetches_the_rest),
         ("OwnCopyUnverified", catch_ups::a_seeded_member_verifies_its_copy_and_fetches_the_rest),
         ("MissingSetNotInSnapshot", flushes::a_restart_does_not_trust_the_copy_of_a_missing_block),
