@@ -59,6 +59,11 @@ pub(super) enum Exemption {
     /// This is a limit of our rule. Refusing earlier at such a member would avoid most of it, and fail more of its calls
     /// at half load.
     LaggingMember,
+    /// The only writer gets bursts that are further apart than a command may wait in its queue, which is a quarter of the
+    /// timeout. The queue is then empty for a part of each gap, so only 0.65 of the capacity must complete.
+    ///
+    /// This is a limit of our rule. Keeping commands longer would make more of them end as `Unknown`.
+    LongGap,
     /// A group of one or two has no majority without its leader, so the third row doesn't apply.
     NoMajorityLeft,
 }
@@ -97,6 +102,8 @@ impl Verdict {
             // The gap after a call may be half the mean. Each short gap then adds this to the wait of the next call.
             let pile_up = (busy - 0.5).max(0.0) * workload.largest_call() / offered;
             let wait = wait_at(member) + SHORT_GAPS * pile_up;
+            // A slow leader also waits for the commands that have arrived during its task.
+            let wait = wait + if place == period.leader { busy * workload.leader_task } else { 0.0 };
             let has_time = busy + blocked < 0.9 && backlog < spare && wait <= 0.75 * workload.timeout;
             let is_spare = place == period.leader && workload.is_outpaced_as_leader(member);
             workload.is_in_fastest_quorum(member) && !is_spare || has_time
@@ -152,7 +159,12 @@ impl Verdict {
         }
         let possible = capacity.min(at_quorum);
         let text = format!("{completed} of {possible:.0} commands");
-        self.require(0.8 * possible <= completed as f64, Violation::LowThroughput, text);
+        let mut share_min = 0.8;
+        if workload.writers() < 2.0 && workload.burst_period.is_some_and(|gap| workload.timeout / 4.0 < gap) {
+            self.exempt(Exemption::LongGap, (completed as f64) < share_min * possible);
+            share_min = 0.65;
+        }
+        self.require(share_min * possible <= completed as f64, Violation::LowThroughput, text);
         let unknown = Vec::from_iter(period.calls.iter().filter(|call| call.result == Err(ErrorKind::Unknown)));
         let leader = &workload.members[period.leader];
         let mut active = workload.members.iter().filter(|member| 0.0 < member.share).chain([leader]);
