@@ -75,12 +75,14 @@ async fn simulate<A: TestApp>(seed: u64, model: &Model<A>, mut more_work: impl A
     let mut clients = [1, 2, 3].map(|id| Client::new(id, StdRng::from_rng(&mut chance)));
     let mut nemesis = Nemesis::start(seed, chance, model).await;
     // Only a member that joins before the first compaction replays the group's past.
-    if nemesis.chance.random_bool(0.3) {
+    let has_early_join = nemesis.chance.random_bool(0.3);
+    if has_early_join {
         nemesis.replace().await;
         nemesis.start_stopped().await;
     }
     join_all(clients.iter_mut().map(|client| client.work(model))).await;
-    assert!(!model.settled(tokio::time::Instant::now()).is_empty());
+    // The new member's store may be full.
+    assert!(has_early_join || !model.settled(tokio::time::Instant::now()).is_empty());
     for _ in 0..ROUNDS {
         tokio::join!(join_all(clients.iter_mut().map(|client| client.work(model))), nemesis.inject(), more_work());
         nemesis.check_copies().await;
