@@ -68,7 +68,10 @@ fn pinned_again(case: &mut Case<'_>) -> Result<()> {
 /// Each node's index counts the named recursive pins and finds them by name, also those from before an upgrade.
 fn check(world: &World, facts: &Facts) -> Result<()> {
     let mut counts = BTreeMap::from([(String::new(), 0_usize)]);
-    for [_, kind, name] in facts.keys().filter_map(|key| pin::parts(key)) {
+    // The pins of a root's CIDv0 and CIDv1 are one fact, but count twice.
+    let listed = world.pins(&world.any()?)?;
+    let keys = listed.iter().map(|((key, _), _)| key).filter(|key| facts.contains_key(*key));
+    for [_, kind, name] in keys.filter_map(|key| pin::parts(key)) {
         let name = name.split(' ').next().unwrap_or_default();
         if kind == "recursive" && !name.is_empty() && !name.starts_with("blockraft/") {
             *counts.entry(String::new()).or_default() += 1;

@@ -219,7 +219,7 @@ impl World {
     }
 
     /// Only the long list names owners, and older releases lack it.
-    fn pins(&self, at: &Endpoint) -> Result<Vec<(Fact, bool)>> {
+    pub(crate) fn pins(&self, at: &Endpoint) -> Result<Vec<(Fact, bool)>> {
         let line = if self.records().owners.is_empty() { "pin ls" } else { "pin ls --long" };
         Ok(at.cli(line)?.iter().map(pin::listed).collect())
     }
