@@ -53,9 +53,9 @@ impl<B: Backend> Task<B> {
                 biased;
                 Some(result) = running.next() => result,
                 () = self.replica.wake.notified() => Ok(()),
-                () = sleep_until(deadline) => self.replica.check_failure(),
+                () = sleep_until(deadline) => Ok(()),
             };
-            if let Err(error) = result {
+            if let Err(error) = result.and_then(|()| self.replica.check_failure()) {
                 break error;
             }
         };
