@@ -270,7 +270,7 @@ impl Window {
     }
 
     /// Whether a batch that has `calls` with `commands` takes a further call of `next` commands.
-    pub(crate) const fn takes(&self, calls: usize, commands: usize, next: usize) -> bool {
+    pub(crate) fn takes(&self, calls: usize, commands: usize, next: usize) -> bool {
         let total = self.used + commands + next;
         // A single writer's only batch may exceed its size only if a second one still fits, or the group would idle.
         let is_alone = self.used == 0 && !self.has_others;

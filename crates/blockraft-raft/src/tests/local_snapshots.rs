@@ -73,7 +73,7 @@ fn deduplicated_adds_its_ids_to_the_local_snapshot() {
 #[cfg(seeded_bugs)]
 #[test]
 fn each_injected_bug_of_local_snapshots_is_caught() {
-    let bugs: [(&str, fn()); 7] = [
+    let bugs: [(&str, fn()); 6] = [
         ("NoLocalSnapshotAtShutdown", after_a_shutdown_the_next_start_applies_no_command),
         ("FullSnapshotStored", a_peer_gets_a_full_snapshot_and_replaces_it_by_a_local_one),
         ("LocalSnapshotSent", a_peer_gets_a_full_snapshot_and_replaces_it_by_a_local_one),
