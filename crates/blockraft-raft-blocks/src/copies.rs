@@ -144,7 +144,7 @@ impl<B: Backend> Copies<B> {
         matches!(self.stage, Stage::Replaying { needs_check: false } | Stage::Ready) && !self.ownership.is_joining()
     }
 
-    const fn has_caught_up(&self) -> bool {
+    pub(crate) const fn has_caught_up(&self) -> bool {
         !matches!(self.stage, Stage::Replaying { .. })
     }
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use blockraft_raft::Peers;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep_until, timeout};
 use tracing::{error, warn};
 
 use crate::backend::{Backend, is_refusal};
@@ -130,14 +130,17 @@ impl<B: Backend> Drop for Task<B> {
 
 /// Deletes the files of the last deletes, before a shutdown. The member's last save then stores the held blocks.
 pub(crate) async fn finish<B: Backend>(replica: Arc<Replica<B>>, peers: Arc<Peers>) {
-    if replica.copies.read().has_unsaved_deletes() {
-        save(&replica, &peers).await;
+    if 0 < replica.copies.read().list().rows.count(Set::Deleted) {
+        if !replica.copies.read().has_caught_up() && timeout(LAST_CATCH_UP, peers.caught_up()).await.is_ok() {
+            replica.copies.write().caught_up();
+        }
+        if replica.copies.read().has_unsaved_deletes() {
+            save(&replica, &peers).await;
+        }
+        // The first call also waits for a removal that the task has left running.
+        while replica.spawn(Replica::remove_some).await.is_ok() && replica.copies.read().is_removal_due() {}
     }
-    let mut has_removed = false;
-    while replica.copies.read().is_removal_due() && replica.spawn(Replica::remove_some).await.is_ok() {
-        has_removed = true;
-    }
-    if has_removed {
+    if replica.copies.read().has_stale_rows() {
         save(&replica, &peers).await;
     }
 }
@@ -167,3 +170,6 @@ fn is_recorded(result: io::Result<()>) -> bool {
 
 /// How often the task looks for changes that nothing tells it of, such as a peer's report.
 const TICK: Duration = Duration::from_secs(1);
+
+/// How long a shutdown right after a start waits for the member to catch up, which its deletes need.
+const LAST_CATCH_UP: Duration = Duration::from_millis(100);

@@ -18,6 +18,11 @@ impl<B: Backend> Copies<B> {
         !self.removals.unsaved.is_empty() || !self.removals.saving.is_empty()
     }
 
+    /// Whether the next start would delete files again that are gone.
+    pub(crate) const fn has_stale_rows(&self) -> bool {
+        self.removals.has_stale_rows
+    }
+
     pub(super) fn is_save_due(&self) -> bool {
         self.stage == Stage::Saving || self.has_unsaved_deletes() || self.removals.has_stale_rows
     }
