@@ -215,7 +215,7 @@ fn runs_with_uploads() -> Limits {
 
 #[test]
 fn interrupted_uploads_violate_no_invariant_and_each_run_takes_the_same_way_twice() {
-    let sum = Campaign { limits: runs_with_uploads(), ..campaign(0, 6, Times::Twice) }.run(|_| {});
+    let sum = Campaign { limits: runs_with_uploads(), ..campaign(0, 10, Times::Twice) }.run(|_| {});
     assert_eq!(sum.failures, []);
     for mark in Mark::ALL.iter().filter(|mark| mark.needs_uploads()) {
         assert!(0 < sum.marks.count(*mark), "{mark:?}");
