@@ -11,7 +11,7 @@ use crate::admission::{Admission, Pending};
 
 #[test]
 pub(crate) fn batches_grow_whatever_the_fixed_cost_of_an_apply() {
-    for milliseconds in [1, 30, 45, 60, 80, 200, 400] {
+    for milliseconds in [1, 30, 45, 60, 80, 200, 400, 600] {
         let (mut admission, mut now) = (Admission::new(TIMEOUT), Instant::now());
         let (time, mut commands) = (Duration::from_millis(milliseconds), 1);
         for _ in 0..100 {
@@ -46,6 +46,19 @@ fn a_small_window_of_any_size_has_space_for_two_batches() {
         let window = admission.window(Pending { batches: 1, sent, bytes: 0, queued: 100 }, now);
         assert!(window.admits(1), "{window:?}");
     }
+}
+
+#[test]
+pub(crate) fn only_a_distant_member_starts_a_third_batch() {
+    let admits_third = |latency: Duration| {
+        let began = Instant::now();
+        let mut admission = Admission::new(TIMEOUT);
+        admission.applied(apply(10, 1), began);
+        (0..3).for_each(|_| admission.answered(began, began + latency));
+        admission.window(Pending { batches: 2, sent: 2, bytes: 0, queued: 1 }, began + latency).admits(1)
+    };
+    assert!(admits_third(TIMEOUT / 4));
+    assert!(!admits_third(TIMEOUT / 100));
 }
 
 #[test]

@@ -28,7 +28,7 @@ const CAUGHT_BY: &[(&str, fn())] = &[
     ("PauseTakenForLatency", admission::tests::one_slow_batch_of_a_single_writer_refuses_nothing),
     ("RefusedBatchFloodsLeader", overload::a_follower_backs_off_while_the_log_of_the_leader_is_full),
     ("BatchesStartTogether", admission::tests::a_long_batch_delays_the_next_until_a_sample),
-    ("TwoBatchesForAnyDistance", service::a_distant_writer_can_use_the_whole_capacity),
+    ("TwoBatchesForAnyDistance", admission::tests::only_a_distant_member_starts_a_third_batch),
 ];
 
 #[test]
