@@ -47,16 +47,16 @@ pub(crate) fn guarded(router: Router, served: &Arc<Served>, reach: Reach, audien
         let (served, drains) = (Arc::clone(&served), drains.clone());
         async move {
             let (mut parts, body) = request.into_parts();
-            match caller(&served, reach, audience, &parts).await {
+            let has_credentials = parts.headers.contains_key(header::AUTHORIZATION);
+            let mut response = match caller(&served, reach, audience, &parts).await {
                 Ok(caller) => {
                     // The handlers behind can trace no secret.
                     parts.headers.remove(header::AUTHORIZATION);
-                    let is_holder = matches!(caller, Caller::Holder(..));
                     let record = audit::admit(&mut parts, &caller);
                     let is_barred =
                         audience == Audience::Holders && caller.owner().is_some() && !allows_route(parts.uri.path());
                     parts.extensions.insert(caller);
-                    let mut response = if is_barred {
+                    let response = if is_barred {
                         refuse(
                             &drains,
                             &parts,
@@ -71,21 +71,26 @@ pub(crate) fn guarded(router: Router, served: &Arc<Served>, reach: Reach, audien
                         next.run(Request::from_parts(parts, body)).await
                     };
                     audit::end(&record, response.status());
-                    if is_holder {
-                        keep_private(response.headers_mut());
-                    }
                     response
                 }
                 Err(refusal) => refuse(&drains, &parts, body, refusal).await,
+            };
+            if has_credentials {
+                keep_private(response.headers_mut());
             }
+            response
         }
     }))
 }
 
-/// A shared cache would hand the answer to clients without a token.
+/// A shared cache would hand the response to clients without the token, or without the password of a proxy.
 fn keep_private(headers: &mut HeaderMap) {
     let control = headers.get(header::CACHE_CONTROL).and_then(|control| control.to_str().ok()).unwrap_or("private");
-    if let Ok(control) = HeaderValue::try_from(control.replace("public", "private")) {
+    let mut control = control.replace("public", "private");
+    if !["private", "no-store", "no-cache"].iter().any(|directive| control.contains(directive)) {
+        control.insert_str(0, "private, ");
+    }
+    if let Ok(control) = HeaderValue::try_from(control) {
         headers.insert(header::CACHE_CONTROL, control);
     }
 }

@@ -23,16 +23,21 @@ pub(crate) fn may_be_of_owner(request: &Parts) -> bool {
 
 /// Whether the client may have meant to send a token of any kind, and not the credentials of another system.
 pub(crate) fn may_be_ours(request: &Parts) -> bool {
-    let has_prefix =
-        |text: &[u8]| text.windows(PREFIX.len()).any(|window| window.eq_ignore_ascii_case(PREFIX.as_bytes()));
-    // A proxy's user name may begin like a token, but is much shorter.
-    let is_in_login = |login: Vec<u8>| SECRET_DIGITS < login.len() && has_prefix(&login);
     may_be_of_owner(request)
-        || request
-            .headers
-            .get_all(AUTHORIZATION)
-            .iter()
-            .any(|value| has_prefix(value.as_bytes()) || value.to_str().ok().and_then(basic).is_some_and(is_in_login))
+        || request.headers.get_all(AUTHORIZATION).iter().any(|value| {
+            has_prefix(value.as_bytes()) || value.to_str().ok().and_then(basic).is_some_and(|login| is_in_login(&login))
+        })
+}
+
+/// Whether `USER:PASSWORD` has a token or its beginning. A proxy's user name may begin like a token, but is much shorter.
+fn is_in_login(login: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(login);
+    let is_password = text.split_once(':').is_some_and(|(_, password)| parse(password).is_some());
+    is_password || (has_prefix(login) && (SECRET_DIGITS < login.len() || text.contains("_owned_")))
+}
+
+fn has_prefix(text: &[u8]) -> bool {
+    text.windows(PREFIX.len()).any(|window| window.eq_ignore_ascii_case(PREFIX.as_bytes()))
 }
 
 fn resembles_owners(header: &str) -> bool {
@@ -41,7 +46,9 @@ fn resembles_owners(header: &str) -> bool {
         return secret.is_empty() || !secret.bytes().all(|byte| byte.is_ascii_hexdigit());
     }
     if let Some(login) = basic(header) {
-        return has_owners_secret(&login);
+        // Only a whole secret shows that a token is an operator's.
+        let has_secret = login.windows(SECRET_DIGITS).any(|digits| digits.iter().all(u8::is_ascii_hexdigit));
+        return has_owners_secret(&login) || (is_in_login(&login) && !has_secret);
     }
     let header = header.to_ascii_lowercase();
     // An unset shell variable leaves only the scheme.

@@ -350,3 +350,32 @@ async fn foreign_credentials_count_as_none_but_a_bad_token_is_refused() {
         }
     }
 }
+
+#[tokio::test]
+async fn a_response_to_a_request_with_a_proxys_password_is_private() {
+    let site = Site::of(1, HttpConfig { public_reads: true, ..HttpConfig::new("1.2.3") }).await;
+    for sender in ["Accept: */*", "Via: 1.1 proxy"] {
+        for (header, control) in [("X-Other: 1", "public, "), ("Authorization: Basic dTpw", "private, ")] {
+            let response = site.get("/ipfs/bafkqaaa", &[sender, header]).await;
+            assert!(response.header("cache-control").unwrap().starts_with(control), "{response:?}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_tenants_truncated_token_in_a_basic_login_gets_no_local_rights() {
+    let site = Site::new().await;
+    let status = async |login: String| {
+        let header = format!("Authorization: Basic {}", Base::Base64Pad.encode(login));
+        site.ask_api("/pins", &[&header]).await.status
+    };
+    let owned = owned_token(&site.access.node, "alice", "alice", OwnerUpdate::default()).await;
+    for length in "blockraft_alice_".len()..=owned.len() {
+        assert_eq!(status(format!("me:{}", &owned[..length])).await, 401, "{length} characters");
+    }
+    assert_eq!(status(format!("{}:", &owned[..30])).await, 401);
+    let operators = token(&site.access.node, "operator", Scope::Admin, None, None).await;
+    for login in [format!("me:{operators}"), "blockraft_staging:p".to_owned()] {
+        assert_eq!(status(login).await, 200);
+    }
+}
