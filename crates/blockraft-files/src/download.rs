@@ -14,7 +14,7 @@ use crate::cat::{CatError, Pace, cat_at};
 use crate::memory_budget::{MemoryBudget, SLOW_AFTER};
 
 /// As [`cat`](crate::cat()), but the budget can take the blocks back between two pieces. The caller must keep polling
-/// while the stream is pending.
+/// while the stream is pending, and [charges](MemoryBudget::charge_buffer) the buffers in which it queues pieces.
 pub fn download<A: BlockAccess + Clone + 'static>(access: A, root: Cid, range: Range<u64>) -> Pieces {
     Download::new(access, root, range).into_stream()
 }
@@ -97,8 +97,8 @@ impl<A: BlockAccess + Clone + 'static> Download<A> {
         let piece = if let Some(lent) = lent {
             lent.attach(std::mem::take(&mut self.piece))
         } else {
-            let copy = Bytes::copy_from_slice(&self.piece.split_to(length.min(COPY_BYTES)));
-            self.budget.charge_buffer(copy.len()).attach(copy)
+            // The caller charges the buffers in which copies wait.
+            Bytes::copy_from_slice(&self.piece.split_to(length.min(COPY_BYTES)))
         };
         if self.piece.is_empty() {
             // An empty slice keeps its block too.

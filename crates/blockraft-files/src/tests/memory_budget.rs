@@ -128,6 +128,15 @@ async fn paused_downloads_give_their_blocks_back_and_later_continue() {
     assert_eq!(store.budget.used(), 0);
 }
 
+#[tokio::test]
+async fn copied_pieces_are_left_to_the_buffer_charge_of_their_connection() {
+    // Too small to lend a block to a socket.
+    let store = store(4);
+    let cid = store.add(&content(1), PROFILE).await.cid;
+    let pieces: Vec<_> = download(store.clone(), cid, 0..u64::MAX).try_collect().await.unwrap();
+    assert_eq!((pieces.len(), store.budget.used()), (4, 0));
+}
+
 #[tokio::test(start_paused = true)]
 async fn an_export_that_loses_its_blocks_after_every_piece_is_the_same_file() {
     let store = store(48);
