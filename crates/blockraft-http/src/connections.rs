@@ -10,19 +10,20 @@ mod http2;
 pub(crate) mod patience;
 mod read_buffer;
 pub(crate) mod room;
+mod socket;
 pub(crate) mod source;
+pub(crate) mod stall;
 pub(crate) mod trusted_proxy;
 
 use std::future::{pending, poll_fn};
-use std::io;
-use std::pin::{Pin, pin};
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::task::{Context, Poll, ready};
+use std::task::Poll;
 use std::time::Duration;
 
 use axum::Router;
-use axum::body::Body;
+use axum::body::HttpBody;
 use axum::http::{HeaderValue, Request, header};
 use blockraft_files::MemoryBudget;
 use futures::StreamExt;
@@ -33,21 +34,22 @@ use hyper::server::conn::http1;
 use hyper::service::{Service, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
-use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf};
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{JoinSet, yield_now};
-use tokio::time::{Instant, Sleep, sleep, timeout};
+use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 
 use crate::caller::Reach;
 use crate::connections::drain::{Drain, DrainedListener};
 use crate::connections::header_timer::HeaderTimer;
-use crate::connections::held::Held;
+use crate::connections::held::hold;
 use crate::connections::patience::{
-    HEADER_BYTES_MAX, HEADER_PATIENCE, HEADERS_MAX, LOCAL_HEADER_BYTES_MAX, LOCAL_READ_BYTES, WRITE_PATIENCE,
+    HEADER_BYTES_MAX, HEADER_PATIENCE, HEADERS_MAX, LOCAL_HEADER_BYTES_MAX, LOCAL_READ_BYTES,
 };
 use crate::connections::read_buffer::{BudgetedReads, READ_BUFFER_BYTES_MAX};
 use crate::connections::room::{Allowance, Guest, Kind, Room};
+use crate::connections::socket::{Socket, Writes};
 use crate::connections::source::Peer;
 use crate::connections::trusted_proxy::{TrustedProxy, is_trusted};
 use crate::served::HttpConfig;
@@ -184,12 +186,10 @@ async fn converse(
 ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     // Small answers would wait for the client's acknowledgement otherwise.
     let _unchanged = stream.set_nodelay(true);
-    let stalled = Box::pin(sleep(WRITE_PATIENCE));
-    let header_timer = Some(HeaderTimer::new(guest.idle_period()));
-    let mut stream =
-        Impatient { stream, guest: Arc::clone(&guest), stalled, is_stalled: false, lingering: None, header_timer };
+    let writes = Writes::default();
+    let mut stream = Socket::new(stream, Arc::clone(&guest), writes.clone());
     let Some(tls) = &door.tls else {
-        return Ok(one_by_one(stream, router, guest, peer, &door, drain).await?);
+        return Ok(one_by_one(stream, router, guest, peer, writes, &door, drain).await?);
     };
     let mut first = [0];
     timeout(HEADER_PATIENCE, stream.stream.peek(&mut first)).await??;
@@ -206,7 +206,7 @@ async fn converse(
     if is_http_2 {
         Ok(http2::converse(stream, router, guest, peer, door.idle_timeout, drain).await?)
     } else {
-        Ok(one_by_one(stream, router, guest, peer, &door, drain).await?)
+        Ok(one_by_one(stream, router, guest, peer, writes, &door, drain).await?)
     }
 }
 
@@ -216,6 +216,7 @@ async fn one_by_one<S>(
     router: Router,
     guest: Arc<Guest>,
     peer: Peer,
+    writes: Writes,
     door: &Door,
     drain: &Drain,
 ) -> Result<(), hyper::Error>
@@ -231,6 +232,8 @@ where
     let (watched, draining) = (Arc::clone(&guest), drain.clone());
     let answer = service_fn(move |mut request: Request<Incoming>| {
         peer.mark(&mut request);
+        request.extensions_mut().insert(writes.stall.clone());
+        writes.is_upload.store(!request.body().is_end_stream(), Ordering::Relaxed);
         let answered = guest.begin().map(|running| (service.call(request), running));
         let drain = draining.clone();
         async move {
@@ -240,7 +243,7 @@ where
                 if drain.has_begun() {
                     response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
                 }
-                response.map(|body| Body::new(Held { body, _until_end: running }))
+                response.map(|body| hold(body, running))
             })
         }
     });
@@ -263,94 +266,10 @@ where
     connection.await
 }
 
-/// A stream that fails when the client takes no bytes for too long, or sends its headers too slowly.
-struct Impatient {
-    stream: TcpStream,
-    guest: Arc<Guest>,
-    stalled: Pin<Box<Sleep>>,
-    is_stalled: bool,
-    /// The time limit for the client's last bytes, once our half is closed.
-    lingering: Option<Pin<Box<Sleep>>>,
-    header_timer: Option<HeaderTimer>,
-}
-
-impl Impatient {
-    fn judge<T>(&mut self, context: &mut Context<'_>, written: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
-        if written.is_ready() {
-            self.is_stalled = false;
-            return written;
-        }
-        if !self.is_stalled {
-            self.is_stalled = true;
-            self.stalled.as_mut().reset(Instant::now() + WRITE_PATIENCE);
-        }
-        ready!(self.stalled.as_mut().poll(context));
-        Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, "the client stopped reading")))
-    }
-}
-
-impl AsyncRead for Impatient {
-    fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        let Self { stream, guest, header_timer, .. } = self.get_mut();
-        let read = Pin::new(stream).poll_read(context, buffer);
-        match header_timer {
-            Some(timer) => timer.check(context, guest.idle_period(), read),
-            None => read,
-        }
-    }
-}
-
-impl AsyncWrite for Impatient {
-    fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        let written = Pin::new(&mut self.stream).poll_write(context, bytes);
-        self.judge(context, written)
-    }
-
-    fn poll_write_vectored(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        pieces: &[io::IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        let written = Pin::new(&mut self.stream).poll_write_vectored(context, pieces);
-        self.judge(context, written)
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        self.stream.is_write_vectored()
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        // All that was written before has left the buffers above.
-        self.guest.rest();
-        Pin::new(&mut self.stream).poll_flush(context)
-    }
-
-    /// Closes our half, and discards input until the client closes too. A socket that is closed with unread bytes resets
-    /// the connection, and a client that is still uploading would see a broken pipe instead of the answer.
-    fn poll_shutdown(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        let Self { stream, lingering, .. } = self.get_mut();
-        if lingering.is_none() {
-            ready!(Pin::new(&mut *stream).poll_shutdown(context))?;
-        }
-        let limit = lingering.get_or_insert_with(|| Box::pin(sleep(LINGER_TIME_MAX)));
-        let mut discarded = [0; 8 << 10];
-        while limit.as_mut().poll(context).is_pending() {
-            let mut buffer = ReadBuf::new(&mut discarded);
-            if ready!(Pin::new(&mut *stream).poll_read(context, &mut buffer)).is_err() || buffer.filled().is_empty() {
-                break;
-            }
-        }
-        Poll::Ready(Ok(()))
-    }
-}
-
 /// The most further connections of a listener, each for one health check or one response with status 429.
 const OVERFLOW_CONNECTIONS_MAX: usize = 128;
 
 const NEEDS_TLS: &str = "this port requires HTTPS: use https://, or with `ipfs`, --api /dns4/HOST/tcp/PORT/https\n";
-
-/// How long a client may go on sending after the last answer.
-const LINGER_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// The pause after a failure to accept, for want of file descriptors as a rule.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);

@@ -40,7 +40,8 @@ pub struct HttpConfig {
     /// The version that Kubo's own command line is told instead, if any.
     pub release_for_kubo: Option<String>,
     /// The most concurrent requests, for RPC and gateway each. One client (an owner, a token or an address) can use
-    /// three quarters of them. Further requests get status 429. A memory budget lowers the limit to one request per 768 KiB.
+    /// three quarters of them. Further requests replace stalled ones, wait briefly, or get status 429.
+    /// A memory budget lowers the limit to one request per 768 KiB.
     pub requests_max: usize,
     /// The proxies whose `X-Forwarded-For` is taken as the client's address, and which may use all connections. They get
     /// no permissions.
@@ -155,7 +156,7 @@ impl HttpConfig {
             gateway_url: None,
             api_origins: Vec::new(),
             add_defaults: AddDefaults::default(),
-            connections_max: 896,
+            connections_max: 1408,
             response_timeouts: ResponseTimeouts::default(),
         }
     }

@@ -43,6 +43,7 @@ pub(crate) mod secure;
 pub(crate) mod settle;
 pub(crate) mod site;
 mod stale_tokens;
+mod stalls;
 pub(crate) mod stopped_clock;
 mod subdomains;
 mod swarm;

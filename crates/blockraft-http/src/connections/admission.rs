@@ -1,5 +1,12 @@
 //! Admission of requests: a fair share of the request slots for each client, and a check of the header `Host`.
+//!
+//! Every request needs a request slot. A transfer, which is an upload or a response of more than 64 KiB, also needs one
+//! of the fewer transfer slots, so some request slots are always left for small responses.
+//!
+//! If no slot is free, the request ends the longest [`Stall`] of at least 20 seconds and takes that slot. Failing that,
+//! it gets status 429. A request without a body first waits briefly for a request slot, since it holds no buffers.
 
+use std::mem;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -7,17 +14,23 @@ use axum::Router;
 use axum::body::{Body, HttpBody};
 use axum::extract::Request;
 use axum::http::uri::Authority;
-use axum::http::{HeaderMap, StatusCode, header};
+use axum::http::{HeaderMap, Method, StatusCode, header};
 use axum::middleware::{Next, from_fn};
-use axum::response::IntoResponse;
+use axum::response::{IntoResponse, Response};
 use blockraft_catalog::imports::IMPORTS_MAX;
+use futures::{StreamExt, stream};
+use http_body_util::{BodyStream, StreamBody};
 use tokio::sync::Semaphore;
+use tokio::task::yield_now;
+use tokio::time::timeout;
 
 use crate::caller::{Caller, is_loopback};
-use crate::connections::crowd::{Client, Counted, Crowd};
-use crate::connections::held::Held;
-use crate::connections::patience::{Hurried, REQUEST_BUFFER_BYTES};
+use crate::connections::crowd::{Claim, Client, Counted, Crowd};
+use crate::connections::held::hold;
+use crate::connections::patience::{REQUEST_BUFFER_BYTES, SLOT_TIMEOUT};
 use crate::connections::source::Source;
+use crate::connections::stall::Stall;
+use crate::position::may_write;
 use crate::rpc::upload::drain_refused;
 use crate::served::Served;
 
@@ -34,66 +47,140 @@ pub(crate) struct Slots {
     served: Arc<Served>,
     purpose: Purpose,
     requests: Crowd,
-    /// Those of the requests that [`is_upload`] matches.
+    /// The requests that wait for a slot.
+    waiting: Crowd,
+    /// Those of the requests that are uploads or have a large response.
+    transfers: Crowd,
+    /// Those of the transfers that [`is_upload`] matches.
     uploads: Crowd,
     /// Those of the uploads that belong to owners.
     imports: Crowd,
     /// For refused uploads that are being read.
-    drains: Arc<Semaphore>,
+    drains: Semaphore,
 }
 
 /// Refuses requests beyond their client's share of the slots, and counts them. A request ends with the last byte of its
 /// response. The layer belongs inside the one that finds the [`Caller`].
 pub(crate) fn bounded(router: Router, slots: &Arc<Slots>) -> Router {
     let slots = Arc::clone(slots);
-    router.layer(from_fn(move |mut request: Request, next: Next| {
-        let source = Source::of(request.extensions());
-        let (taken, drains) = (slots.take(&mut request, source), Arc::clone(&slots.drains));
-        if taken.is_none() {
-            slots.served.overloads.fetch_add(1, Ordering::Relaxed);
-        }
-        async move {
-            let Some(taken) = taken else {
-                let (parts, body) = request.into_parts();
-                if !source.is_overflow
-                    && let Ok(_drain) = drains.try_acquire_owned()
-                {
-                    drain_refused(&parts.headers, body).await;
-                }
-                let refusal = "too many concurrent requests; retry later\n";
-                return (StatusCode::TOO_MANY_REQUESTS, [(header::RETRY_AFTER, "1")], refusal).into_response();
-            };
-            next.run(request).await.map(|body| Body::new(Held { body, _until_end: taken }))
-        }
-    }))
+    router.layer(from_fn(move |request: Request, next: Next| Arc::clone(&slots).serve(request, next)))
 }
 
 impl Slots {
     pub(crate) fn new(served: &Arc<Served>, purpose: Purpose) -> Arc<Self> {
-        let (requests, uploads, drains) = (Crowd::default(), Crowd::default(), Arc::new(Semaphore::new(DRAINS_MAX)));
-        Arc::new(Self { served: Arc::clone(served), purpose, requests, uploads, imports: Crowd::default(), drains })
+        Arc::new(Self {
+            served: Arc::clone(served),
+            purpose,
+            requests: Crowd::default(),
+            waiting: Crowd::default(),
+            transfers: Crowd::default(),
+            uploads: Crowd::default(),
+            imports: Crowd::default(),
+            drains: Semaphore::new(DRAINS_MAX),
+        })
     }
 
-    /// Takes the slots that a request needs, and marks it as [`Hurried`] if one of them is reserved.
-    fn take(&self, request: &mut Request, source: Source) -> Option<Vec<Counted>> {
-        if source.is_overflow && self.purpose == Purpose::Users {
-            return None;
-        }
+    async fn serve(self: Arc<Self>, request: Request, next: Next) -> Response {
+        let source = Source::of(request.extensions());
+        let upload = Stall::default();
+        let download = Stall::of_response(&request);
         let client = Client::of(request.extensions().get::<Caller>(), source.address);
-        let requests_max = self.served.config.requests_max.min(affordable(self.served.node.memory_budget().total()));
-        let mut slots = vec![self.requests.admit(&client, requests_max)?];
-        if is_upload(request) {
-            let members = self.served.node.memberships().borrow().membership.members().count();
-            slots.push(self.uploads.admit(&client, uploads_max(requests_max, members))?);
-            if matches!(client, Client::Owner(_)) {
-                slots.push(self.imports.admit(&client, imports_max(members))?);
+        let claim = Claim { client, stalls: Some([upload.clone(), download]) };
+        let is_upload = is_upload(&request);
+        let slots = if source.is_overflow && self.purpose == Purpose::Users {
+            None
+        } else if is_upload {
+            self.take_for_upload(&claim)
+        } else {
+            self.take_or_wait(&claim).await.map(|slot| vec![slot])
+        };
+        let Some(mut slots) = slots else {
+            let (parts, body) = request.into_parts();
+            if !source.is_overflow
+                && let Ok(_drain) = self.drains.try_acquire()
+            {
+                drain_refused(&parts.headers, body).await;
+            }
+            return self.refusal();
+        };
+        let needs_transfer_slot = !is_upload && request.method() != Method::HEAD;
+        // A refusal would hide a finished write.
+        let may_refuse = !may_write(&request);
+        let mut response = next.run(request.map(|body| upload.watch_upload(body))).await;
+        let length = length(&response);
+        if needs_transfer_slot && length.is_none_or(|length| SMALL_BYTES_MAX < length) {
+            match self.transfers.take(&claim, transfers_max(self.requests_max())) {
+                Some(slot) => slots.push(slot),
+                None if !may_refuse || (length.is_none() && ends_soon(response.body_mut()).await) => {}
+                None => return self.refusal(),
             }
         }
-        if slots.iter().any(|slot| slot.is_reserved) {
-            request.extensions_mut().insert(Hurried);
+        response.map(|body| hold(body, slots))
+    }
+
+    async fn take_or_wait(&self, claim: &Claim) -> Option<Counted> {
+        let requests_max = self.requests_max();
+        if let Some(slot) = self.requests.take(claim, requests_max) {
+            return Some(slot);
         }
+        let _waiting = self.waiting.admit(&claim.client, WAITING_MAX)?;
+        self.requests.wait(claim, requests_max).await
+    }
+
+    /// Begins with the scarcest slot: a stall that is ended for it frees the others too.
+    fn take_for_upload(&self, claim: &Claim) -> Option<Vec<Counted>> {
+        let requests_max = self.requests_max();
+        let members = self.served.node.memberships().borrow().membership.members().count();
+        let mut slots = Vec::new();
+        if matches!(claim.client, Client::Owner(_)) {
+            slots.push(self.imports.take(claim, imports_max(members))?);
+        }
+        slots.push(self.uploads.take(claim, uploads_max(requests_max, members))?);
+        slots.push(self.transfers.take(claim, transfers_max(requests_max))?);
+        slots.push(self.requests.take(claim, requests_max)?);
         Some(slots)
     }
+
+    fn requests_max(&self) -> usize {
+        self.served.config.requests_max.min(affordable(self.served.node.memory_budget().total()))
+    }
+
+    fn refusal(&self) -> Response {
+        self.served.overloads.fetch_add(1, Ordering::Relaxed);
+        let refusal = "too many concurrent requests; retry later\n";
+        (StatusCode::TOO_MANY_REQUESTS, [(header::RETRY_AFTER, "1")], refusal).into_response()
+    }
+}
+
+fn length(response: &Response) -> Option<u64> {
+    let declared = || response.headers().get(header::CONTENT_LENGTH)?.to_str().ok()?.parse().ok();
+    response.body().size_hint().exact().or_else(declared)
+}
+
+/// Whether a body of unknown length turns out to be small. Only then is it left intact.
+async fn ends_soon(body: &mut Body) -> bool {
+    let mut rest = BodyStream::new(mem::take(body));
+    let mut frames = Vec::new();
+    let read = async {
+        let mut bytes = 0;
+        while let Some(frame) = rest.next().await {
+            let has_failed = frame.is_err();
+            bytes += frame.as_ref().ok().and_then(|frame| frame.data_ref()).map_or(0, |data| data.len() as u64);
+            frames.push(frame);
+            if has_failed || SMALL_BYTES_MAX < bytes {
+                return has_failed;
+            }
+        }
+        true
+    };
+    let is_small = timeout(SLOT_TIMEOUT, read).await.unwrap_or(false);
+    // hyper must flush what precedes an error before it sees the error.
+    let replayed = stream::iter(frames).then(|frame| async move {
+        yield_now().await;
+        frame
+    });
+    *body = Body::new(StreamBody::new(replayed));
+    is_small
 }
 
 /// The slots of a port whose buffers take half of the memory budget, if all clients are blocked.
@@ -113,9 +200,13 @@ fn imports_max(members: usize) -> usize {
     IMPORTS_MAX / members.max(1)
 }
 
-/// Uploads leave some slots to reads.
+/// Transfers leave some slots to small responses.
+const fn transfers_max(requests_max: usize) -> usize {
+    requests_max - requests_max / 16
+}
+
 fn uploads_max(requests_max: usize, members: usize) -> usize {
-    (requests_max - requests_max / 16).min(imports_max(members).max(UPLOADS_MIN))
+    transfers_max(requests_max).min(imports_max(members).max(UPLOADS_MIN))
 }
 
 /// Whether `Host` names this machine or is absent. Browsers always send `Host`.
@@ -125,6 +216,12 @@ pub(crate) fn is_local(headers: &HeaderMap) -> bool {
         .iter()
         .all(|host| Authority::try_from(host.as_bytes()).is_ok_and(|host| is_loopback(&host)))
 }
+
+/// A response of this size usually fits into the buffers of the sockets, so it ends without waiting for its client.
+const SMALL_BYTES_MAX: u64 = 64 << 10;
+
+/// The most requests that wait for a slot. One client's share of them and of the slots must leave connections free.
+const WAITING_MAX: usize = 1024;
 
 /// For embedders whose budget is below the minimum of the setting.
 const REQUESTS_MIN: usize = 64;
@@ -139,7 +236,7 @@ const DRAINS_MAX: usize = 128;
 mod tests {
     use blockraft_catalog::imports::IMPORTS_MAX;
 
-    use super::{DRAINS_MAX, affordable, imports_max, uploads_max};
+    use super::{DRAINS_MAX, WAITING_MAX, affordable, imports_max, uploads_max};
     use crate::HttpConfig;
     use crate::connections::crowd::Usage;
 
@@ -160,6 +257,7 @@ mod tests {
         assert!(400 <= share(requests_max) && 200 <= share(uploads_max(requests_max, 3)));
         assert!(share(requests_max) + DRAINS_MAX < share(connections_max));
         assert!(requests_max + DRAINS_MAX < connections_max);
+        assert!(share(requests_max) + share(WAITING_MAX) + DRAINS_MAX < connections_max);
         for members in 1..=15 {
             assert!(members * imports_max(members) <= IMPORTS_MAX, "{members} members");
             assert!(240 <= share(uploads_max(requests_max, members)), "{members} members");

@@ -4,7 +4,7 @@
 //!   look complete.
 //! - At the first byte of an answer, nginx stops passing on the upload. Node and proxy would wait for each other.
 
-use std::sync::Arc;
+use std::net::Ipv4Addr;
 
 use axum::Router;
 use axum::body::{Body, BodyDataStream, HttpBody};
@@ -16,12 +16,13 @@ use axum::response::{IntoResponse, Response};
 use blockraft_files::{MemoryBudget, Reservation};
 use bytes::Bytes;
 use futures::{StreamExt, stream};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::coop::consume_budget;
 
 use crate::caller::is_forwarded;
-use crate::connections::held::Held;
+use crate::connections::crowd::{Claim, Client, Counted, Crowd};
+use crate::connections::held::hold;
 use crate::connections::patience::REQUEST_BUFFER_BYTES;
+use crate::connections::stall::Stall;
 use crate::gateway::streamed::streamed;
 use crate::position::may_write;
 use crate::rpc::failure::Failure;
@@ -32,14 +33,14 @@ pub(crate) struct Buffers {
     answer_bytes_max: usize,
     budget: MemoryBudget,
     /// Lets one response at a time grow without spare memory, so that one can always finish.
-    turn: Arc<Semaphore>,
+    turn: Crowd,
 }
 
 /// The beginning of a response. Its memory stays reserved until the bytes are sent.
 struct Buffer {
     bytes: Vec<u8>,
     reservation: Reservation,
-    turn: Option<OwnedSemaphorePermit>,
+    turn: Option<Counted>,
 }
 
 /// Why a buffer lacks the end of the answer.
@@ -56,7 +57,7 @@ enum Effect {
 
 impl Buffers {
     pub(crate) fn new(budget: MemoryBudget) -> Self {
-        Self { answer_bytes_max: ANSWER_BYTES_MAX, budget, turn: Arc::new(Semaphore::new(1)) }
+        Self { answer_bytes_max: ANSWER_BYTES_MAX, budget, turn: Crowd::default() }
     }
 
     /// Gives a length to responses over HTTP/1.0, and to those for forwarded uploads. Charges the connection's buffers
@@ -70,23 +71,24 @@ impl Buffers {
             let mut charge =
                 buffers.budget.charge_buffer(if request.body().is_end_stream() { 0 } else { REQUEST_BUFFER_BYTES });
             let buffers = waits.then(|| buffers.clone());
+            let stall = Stall::of_response(&request);
             async move {
                 let response = next.run(request).await;
                 let response = match buffers.filter(|_| !has_length(&response)) {
-                    Some(buffers) => buffers.measure(response, effect).await,
+                    Some(buffers) => buffers.measure(response, effect, &stall).await,
                     None => response,
                 };
                 charge.resize(REQUEST_BUFFER_BYTES);
-                response.map(|body| Body::new(Held { body, _until_end: charge }))
+                response.map(|body| hold(body, charge))
             }
         }))
     }
 
-    async fn measure(&self, response: Response, effect: Effect) -> Response {
+    async fn measure(&self, response: Response, effect: Effect, stall: &Stall) -> Response {
         let (mut head, body) = response.into_parts();
         let (mut buffer, mut rest) =
             (Buffer { bytes: Vec::new(), reservation: self.budget.charge(0), turn: None }, body.into_data_stream());
-        let filled = self.fill(&mut buffer, &mut rest, effect).await;
+        let filled = self.fill(&mut buffer, &mut rest, effect, stall).await;
         let bytes = Bytes::from_owner(buffer);
         head.headers.remove(TRAILER);
         let body = match (filled, effect) {
@@ -103,7 +105,13 @@ impl Buffers {
         Response::from_parts(head, body)
     }
 
-    async fn fill(&self, buffer: &mut Buffer, pieces: &mut BodyDataStream, effect: Effect) -> Result<(), Cut> {
+    async fn fill(
+        &self,
+        buffer: &mut Buffer,
+        pieces: &mut BodyDataStream,
+        effect: Effect,
+        stall: &Stall,
+    ) -> Result<(), Cut> {
         while let Some(piece) = pieces.next().await {
             let piece = piece.map_err(Cut::Failed)?;
             buffer.bytes.extend_from_slice(&piece);
@@ -114,7 +122,7 @@ impl Buffers {
             drop(piece);
             if SHORT_BYTES < buffer.bytes.len() && buffer.turn.is_none() && self.budget.spare() == 0 {
                 match effect {
-                    Effect::Reads => buffer.turn = Arc::clone(&self.turn).acquire_owned().await.ok(),
+                    Effect::Reads => buffer.turn = Some(self.take_turn(stall).await),
                     // An upload may take hours, so it must not hold the turn.
                     Effect::Writes if self.budget.used() / 2 < self.budget.total() => {}
                     Effect::Writes => return Err(Cut::TooLong),
@@ -124,6 +132,17 @@ impl Buffers {
             consume_budget().await;
         }
         Ok(())
+    }
+
+    /// A stalled response loses its turn as it would lose a request slot, whichever client it belongs to.
+    async fn take_turn(&self, stall: &Stall) -> Counted {
+        let client = Client::Address(Ipv4Addr::UNSPECIFIED.into());
+        let claim = Claim { client, stalls: Some([Stall::default(), stall.clone()]) };
+        loop {
+            if let Some(turn) = self.turn.wait(&claim, 1).await {
+                return turn;
+            }
+        }
     }
 
     fn refusal(&self, cut: Cut) -> Response {

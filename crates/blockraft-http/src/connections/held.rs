@@ -1,19 +1,35 @@
-//! A body that keeps something until the end of the body, such as a place for the request.
+//! A body that keeps something, such as a request slot, until its last byte has left the buffers of the connection.
 
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use axum::body::{Body, HttpBody};
 use bytes::Bytes;
 use http_body::{Frame, SizeHint};
 
-/// A body with what it keeps.
-pub(crate) struct Held<T> {
-    pub(crate) body: Body,
-    pub(crate) _until_end: T,
+/// Keeps `value` until the body and all its pieces are dropped.
+pub(crate) fn hold<T: Send + Sync + 'static>(body: Body, value: T) -> Body {
+    Body::new(Held { body, value: Arc::new(value) })
 }
 
-impl<T: Unpin> HttpBody for Held<T> {
+struct Held<T> {
+    body: Body,
+    value: Arc<T>,
+}
+
+struct Piece<T> {
+    bytes: Bytes,
+    _value: Arc<T>,
+}
+
+impl<T> AsRef<[u8]> for Piece<T> {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
+
+impl<T: Send + Sync + 'static> HttpBody for Held<T> {
     type Data = Bytes;
     type Error = axum::Error;
 
@@ -21,7 +37,9 @@ impl<T: Unpin> HttpBody for Held<T> {
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        Pin::new(&mut self.body).poll_frame(context)
+        let polled = Pin::new(&mut self.body).poll_frame(context);
+        polled
+            .map_ok(|frame| frame.map_data(|bytes| Bytes::from_owner(Piece { bytes, _value: Arc::clone(&self.value) })))
     }
 
     fn is_end_stream(&self) -> bool {

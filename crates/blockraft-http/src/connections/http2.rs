@@ -1,6 +1,6 @@
 //! A connection with HTTP/2: many requests at a time, with the bounds of a connection with one.
 
-use std::future::pending;
+use std::future::{pending, poll_fn};
 use std::io;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
@@ -25,10 +25,11 @@ use tokio::time::timeout;
 
 use crate::connections::drain::Drain;
 use crate::connections::patience::{
-    HEADER_BYTES_MAX, HEADER_PATIENCE, HEADERS_MAX, STREAM_BUFFER_BYTES, WRITE_PATIENCE,
+    HEADER_BYTES_MAX, HEADER_PATIENCE, HEADERS_MAX, STALL_GRACE, STALL_TIMEOUT, STREAM_BUFFER_BYTES,
 };
 use crate::connections::room::{Guest, Running};
 use crate::connections::source::Peer;
+use crate::connections::stall::Stall;
 
 /// Serves a client until the client disconnects or sends no request for too long, or the server is drained.
 pub(crate) async fn converse<S>(
@@ -48,6 +49,8 @@ where
     let answer = service_fn(move |mut request: Request<Incoming>| {
         let running = guest.begin();
         peer.mark(&mut request);
+        let stall = Stall::default();
+        request.extensions_mut().insert(stall.clone());
         let place = running.map(|running| Place::take(&load, running));
         let answered = (request.headers().len() <= HEADERS_MAX).then(|| service.call(request));
         async move {
@@ -56,7 +59,7 @@ where
             let Some(answered) = answered else {
                 return Ok(StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE.into_response());
             };
-            answered.await.map(|response: Response<Body>| response.map(|body| forward(body, place)))
+            answered.await.map(|response: Response<Body>| response.map(|body| forward(body, place, stall)))
         }
     });
     let connection = http2::Builder::new(TokioExecutor::new())
@@ -82,9 +85,11 @@ where
     }
     // The client hears that it has to connect again. Requests under way, and the last bytes of answers, get their time.
     connection.as_mut().graceful_shutdown();
+    // Only closing the connection frees the buffer of an aborted response.
+    let linger_time = if watched.borrow().has_stalled { STALL_GRACE } else { LINGER_TIME };
     tokio::select! {
         ended = connection.as_mut() => ended,
-        () = idle(&mut watched, WRITE_PATIENCE) => Ok(()),
+        () = idle(&mut watched, linger_time) => Ok(()),
     }
 }
 
@@ -141,23 +146,28 @@ impl Drop for Place {
     }
 }
 
-/// Passes an answer on, and drops the answer when the client takes no piece for too long.
+/// Passes an answer on, and drops the answer when its stall is ended or times out.
 ///
 /// While a client takes no bytes, the connection never polls the answer, so only a separate task can notice. The pieces
 /// are short copies: a piece behind a closed window would keep a whole block in memory otherwise.
-fn forward(mut body: Body, place: Place) -> Body {
+fn forward(mut body: Body, place: Place, stall: Stall) -> Body {
     if body.is_end_stream() {
         return body;
     }
     let hint = body.size_hint();
     let (pieces, receiver) = mpsc::channel(1);
     tokio::spawn(async move {
-        let pass_on = async |piece| match timeout(WRITE_PATIENCE, pieces.send(piece)).await {
-            Ok(sent) => sent.is_ok(),
-            Err(_) => {
+        let pass_on = async |piece| {
+            let mut sending = pin!(pieces.send(piece));
+            let watched = poll_fn(|context| {
+                let attempt = sending.as_mut().poll(context);
+                stall.watch(context, attempt, |_| PIECE_BYTES)
+            });
+            let Ok(Ok(sent)) = timeout(STALL_TIMEOUT, watched).await else {
                 place.load.send_modify(|load| load.has_stalled = true);
-                false
-            }
+                return false;
+            };
+            sent.is_ok()
         };
         loop {
             let frame = tokio::select! {
@@ -215,6 +225,9 @@ impl HttpBody for Forwarded {
         self.hint
     }
 }
+
+/// The time for the last bytes of responses on a connection that is closing.
+const LINGER_TIME: Duration = Duration::from_secs(60);
 
 /// The most requests of a connection at a time.
 const STREAMS_MAX: u32 = 64;

@@ -2,10 +2,6 @@
 
 use std::time::Duration;
 
-/// Marks a request that takes one of the last places.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Hurried;
-
 /// The most headers of a request.
 pub(crate) const HEADERS_MAX: usize = 64;
 
@@ -31,14 +27,17 @@ pub(crate) const REQUEST_BUFFER_BYTES: usize = STREAM_BUFFER_BYTES + TLS_BUFFER_
 /// The time for a handshake, and for a whole request line with headers.
 pub(crate) const HEADER_PATIENCE: Duration = Duration::from_secs(10);
 
-/// The time that a client may take no bytes of an answer.
-pub(crate) const WRITE_PATIENCE: Duration = Duration::from_secs(60);
+/// A response that stalls for this long is aborted, even if nobody needs its slot.
+pub(crate) const STALL_TIMEOUT: Duration = Duration::from_secs(600);
+
+/// A shorter stall never loses its slot. TCP shows a slow reader's progress only in steps of up to about 100 KiB.
+pub(crate) const STALL_GRACE: Duration = Duration::from_secs(20);
+
+/// How long a request waits for a slot.
+pub(crate) const SLOT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long an upload may keep the server waiting. The output of slow commands such as `sort` is uploaded as well.
 pub(crate) const UPLOAD_PATIENCE: Duration = Duration::from_secs(600);
-
-/// The same for an upload that takes one of the last places for requests.
-pub(crate) const HURRIED_PATIENCE: Duration = Duration::from_secs(20);
 
 /// The bytes that restore a second of [`UPLOAD_PATIENCE`]. Slower uploads end with status 408.
 pub(crate) const UPLOAD_RATE_MIN: u32 = 1 << 10;

@@ -16,7 +16,7 @@ use futures::FutureExt;
 use serde_json::Value;
 
 use crate::caller::{Caller, is_browser, is_forwarded};
-use crate::connections::patience::{HURRIED_PATIENCE, Hurried, UPLOAD_PATIENCE};
+use crate::connections::patience::UPLOAD_PATIENCE;
 use crate::empty_folder::{self, ReadAccess};
 use crate::expiry;
 use crate::rpc::audit::outcome;
@@ -56,7 +56,6 @@ impl Call {
     ) -> Self {
         let (parts, body) = request.into_parts();
         let body = until_revoked(body, &served.node, &caller);
-        let patience = if parts.extensions.get::<Hurried>().is_some() { HURRIED_PATIENCE } else { UPLOAD_PATIENCE };
         Self {
             account: caller.account(&served.node),
             served,
@@ -66,7 +65,7 @@ impl Call {
             deadline: Deadline::default(),
             late: late_failure(&parts),
             headers: parts.headers,
-            body: Pieces::of(body, patience),
+            body: Pieces::of(body, UPLOAD_PATIENCE),
         }
     }
 

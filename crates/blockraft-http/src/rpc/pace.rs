@@ -1,8 +1,8 @@
 //! The pace that is demanded of an upload.
 
 use std::error::Error;
-use std::io;
 use std::time::Duration;
+use std::{io, iter};
 
 use bytes::Bytes;
 use futures::{Stream, StreamExt, stream};
@@ -10,6 +10,7 @@ use thiserror::Error;
 use tokio::time::{Instant, timeout};
 
 use crate::connections::patience::UPLOAD_RATE_MIN;
+use crate::connections::stall::Stalled;
 
 /// The client sends too little.
 #[derive(Debug, Error)]
@@ -41,9 +42,10 @@ pub(crate) fn paced(
     stream::unfold(Some((body, patience_max)), next).fuse()
 }
 
-/// Whether an error of [`paced`] is the direct cause.
+/// Whether an error of [`paced`] is the direct cause, or the upload lost its slot in a stall.
 pub(crate) fn is_too_slow(error: &(dyn Error + 'static)) -> bool {
     error.downcast_ref().and_then(io::Error::get_ref).is_some_and(|cause| cause.is::<TooSlow>())
+        || iter::successors(Some(error), |&error| error.source()).any(<dyn Error>::is::<Stalled>)
 }
 
 #[cfg(test)]

@@ -17,6 +17,7 @@ use tokio::time::timeout;
 use crate::HttpConfig;
 use crate::caller::Reach;
 use crate::connections::drain::Drain;
+use crate::connections::patience::STALL_TIMEOUT;
 use crate::connections::{Door, serve};
 use crate::tests::client::request;
 use crate::tests::site::Site;
@@ -97,7 +98,7 @@ async fn a_client_that_takes_no_bytes_loses_its_connection() {
     let mut client = connect(Router::new().route("/", get(answer))).await;
     client.write_all(request("GET", "/", &[]).as_bytes()).await.unwrap();
     // The server drops the answer while the client still holds the connection.
-    assert_eq!(timeout(Duration::from_secs(120), dropped.recv()).await, Ok(None));
+    assert_eq!(timeout(2 * STALL_TIMEOUT, dropped.recv()).await, Ok(None));
     let mut got = Vec::new();
     let _ended = client.read_to_end(&mut got).await;
     assert!(got.len() < LENGTH);

@@ -19,6 +19,7 @@ use tokio::time::timeout;
 
 use crate::caller::Reach;
 use crate::connections::drain::Drain;
+use crate::connections::patience::STALL_TIMEOUT;
 use crate::connections::{Door, serve};
 use crate::tests::secure::{Secure, certificate, connect, token};
 use crate::{HttpConfig, Scope, Tls};
@@ -88,10 +89,10 @@ async fn long_headers_are_refused_behind_tls() {
 
 #[tokio::test]
 async fn two_clients_behind_one_address_dont_get_in_each_others_way() {
-    // One address gets 128 of these slots.
-    let secure = Secure::new(|config| (config.public_reads, config.requests_max) = (true, 170)).await;
+    // One address gets 128 of these slots for large responses.
+    let secure = Secure::new(|config| (config.public_reads, config.requests_max) = (true, 181)).await;
     // Longer than what a client takes unasked.
-    let cid = secure.site.add_block(blockraft_blocks::Codec::RAW, vec![7; 256 << 10]).await;
+    let cid = secure.site.add_block(blockraft_blocks::Codec::RAW, vec![7; 512 << 10]).await;
     let target = format!("/ipfs/{cid}?format=raw");
     let (mut clients, mut unread) = (Vec::new(), Vec::new());
     for _ in 0..2 {
@@ -233,7 +234,7 @@ async fn an_answer_that_nobody_takes_is_dropped_and_doesnt_look_whole() {
     let (address, trusted) = behind_tls(Router::new().route("/long", get(long))).await;
     let (client, _connection) = converse(connect(address, &trusted, "h2").await).await;
     let mut stalled = ask(&client, asked("/long")).await.unwrap();
-    assert_eq!(timeout(Duration::from_secs(120), dropped.recv()).await, Ok(None));
+    assert_eq!(timeout(2 * STALL_TIMEOUT, dropped.recv()).await, Ok(None));
     let body = stalled.body_mut();
     let mut bytes = 0;
     let cut_off = loop {

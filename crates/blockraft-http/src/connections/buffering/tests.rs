@@ -1,11 +1,15 @@
 use std::io;
+use std::task::{Context, Poll, Waker};
 
 use axum::body::{Body, to_bytes};
 use axum::response::Response;
 use blockraft_files::MemoryBudget;
 use futures::{poll, stream};
+use tokio::time::timeout;
 
 use super::{Buffers, Effect, has_length};
+use crate::connections::patience::STALL_GRACE;
+use crate::connections::stall::Stall;
 
 fn answer(pieces: usize) -> Response {
     Response::new(Body::from_stream(stream::iter((0..pieces).map(|_| io::Result::Ok(vec![b'x'; PIECE])))))
@@ -18,27 +22,42 @@ async fn text(response: Response) -> String {
 #[tokio::test]
 async fn beyond_the_bound_a_read_is_refused_and_a_write_is_answered() {
     let buffers = Buffers { answer_bytes_max: 2 * PIECE, ..Buffers::new(MemoryBudget::default()) };
-    let whole = buffers.measure(answer(2), Effect::Reads).await;
+    let stall = Stall::default();
+    let whole = buffers.measure(answer(2), Effect::Reads, &stall).await;
     assert!(whole.status() == 200 && has_length(&whole));
-    let refused = buffers.measure(answer(3), Effect::Reads).await;
+    let refused = buffers.measure(answer(3), Effect::Reads, &stall).await;
     assert_eq!(refused.status(), 505);
     assert!(text(refused).await.contains("proxy_http_version 1.1"));
-    assert_eq!(text(buffers.measure(answer(5), Effect::Writes).await).await.len(), 5 * PIECE);
+    assert_eq!(text(buffers.measure(answer(5), Effect::Writes, &stall).await).await.len(), 5 * PIECE);
 }
 
 #[tokio::test]
 async fn without_spare_memory_long_responses_take_turns() {
     let budget = MemoryBudget::new(2 * PIECE);
     let buffers = Buffers::new(budget.clone());
-    let unsent = buffers.measure(answer(1), Effect::Reads).await;
+    let stall = Stall::default();
+    let unsent = buffers.measure(answer(1), Effect::Reads, &stall).await;
     assert_eq!(budget.used(), PIECE);
-    let mut waiting = Box::pin(buffers.measure(answer(1), Effect::Reads));
+    let mut waiting = Box::pin(buffers.measure(answer(1), Effect::Reads, &stall));
     assert!(poll!(&mut waiting).is_pending());
-    assert!(has_length(&buffers.measure(answer(1), Effect::Writes).await));
-    assert_eq!(buffers.measure(Response::new("short".into()), Effect::Reads).await.status(), 200);
+    assert!(has_length(&buffers.measure(answer(1), Effect::Writes, &stall).await));
+    assert_eq!(buffers.measure(Response::new("short".into()), Effect::Reads, &stall).await.status(), 200);
     drop(unsent);
     assert_eq!(text(waiting.await).await.len(), PIECE);
     assert_eq!(budget.used(), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_stalled_response_loses_its_turn() {
+    let buffers = Buffers::new(MemoryBudget::new(2 * PIECE));
+    let [first, second] = [Stall::default(), Stall::default()];
+    let write = || first.watch(&Context::from_waker(Waker::noop()), Poll::<()>::Pending, |()| 0);
+    let _unsent = buffers.measure(answer(1), Effect::Reads, &first).await;
+    let mut waiting = Box::pin(buffers.measure(answer(1), Effect::Reads, &second));
+    assert!(timeout(2 * STALL_GRACE, &mut waiting).await.is_err());
+    assert!(write().is_pending());
+    assert!(timeout(2 * STALL_GRACE, &mut waiting).await.is_ok());
+    assert!(matches!(write(), Poll::Ready(Err(_))));
 }
 
 const PIECE: usize = 100_000;

@@ -1,0 +1,185 @@
+//! Measures how long a client has kept the node waiting, and ends that wait when its slot is needed.
+//!
+//! A stall is the time that the node has waited for a client to send or accept bytes since the last [`PROGRESS_BYTES`].
+//! The time that the node itself needs doesn't count.
+
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, Wake, Waker, ready};
+use std::time::Duration;
+
+use axum::body::{Body, HttpBody};
+use axum::extract::Request;
+use bytes::Bytes;
+use http_body::{Frame, SizeHint};
+use parking_lot::Mutex;
+use thiserror::Error;
+use tokio::time::Instant;
+
+/// The stall of one direction of a transfer. Clones share it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Stall(Arc<Mutex<State>>);
+
+#[derive(Debug, Default)]
+struct State {
+    /// The start of the current wait, and the task that waits.
+    waiting: Option<(Instant, Waker)>,
+    /// The earlier waits, and the bytes, since the last progress.
+    waited: Duration,
+    bytes: usize,
+    is_ended: bool,
+}
+
+/// The error of a transfer whose stall was ended.
+#[derive(Debug, Error)]
+#[error("the client stalled for too long")]
+pub(crate) struct Stalled;
+
+impl Stall {
+    /// The stall that the request's connection records for the response.
+    pub(crate) fn of_response(request: &Request) -> Self {
+        request.extensions().get().cloned().unwrap_or_default()
+    }
+
+    /// Records an attempt to move bytes, and passes on its outcome. Fails after [`end`](Self::end).
+    pub(crate) fn watch<T>(
+        &self,
+        context: &Context<'_>,
+        attempt: Poll<T>,
+        bytes: impl FnOnce(&T) -> usize,
+    ) -> Poll<Result<T, Stalled>> {
+        let mut state = self.0.lock();
+        if state.is_ended {
+            return Poll::Ready(Err(Stalled));
+        }
+        state.stop_waiting();
+        let Poll::Ready(outcome) = attempt else {
+            state.waiting = Some((Instant::now(), context.waker().clone()));
+            return Poll::Pending;
+        };
+        state.bytes += bytes(&outcome);
+        if PROGRESS_BYTES <= state.bytes {
+            *state = State::default();
+        }
+        Poll::Ready(Ok(outcome))
+    }
+
+    /// Watches the body of a request.
+    pub(crate) fn watch_upload(&self, body: Body) -> Body {
+        if body.is_end_stream() { body } else { Body::new(Upload { body, stall: self.clone() }) }
+    }
+
+    /// Zero unless the node is waiting now. An ended stall is the longest of all.
+    pub(crate) fn duration(&self, now: Instant) -> Duration {
+        let state = self.0.lock();
+        if state.is_ended {
+            return Duration::MAX;
+        }
+        state.waiting.as_ref().map_or(Duration::ZERO, |(since, _)| state.waited + now.duration_since(*since))
+    }
+
+    /// Makes the transfer fail if the node is waiting for it. Returns whether it was ended, now or before.
+    pub(crate) fn end(&self) -> bool {
+        let mut state = self.0.lock();
+        if let Some((_, task)) = state.waiting.take() {
+            state.is_ended = true;
+            task.wake();
+        }
+        state.is_ended
+    }
+}
+
+impl State {
+    fn stop_waiting(&mut self) {
+        self.waited += self.waiting.take().map_or(Duration::ZERO, |(since, _)| since.elapsed());
+    }
+}
+
+struct Upload {
+    body: Body,
+    stall: Stall,
+}
+
+/// Stops the wait as soon as bytes arrive. A command that reads ahead may be too busy to poll its upload again.
+struct UploadWaker {
+    stall: Stall,
+    task: Waker,
+}
+
+impl Wake for UploadWaker {
+    fn wake(self: Arc<Self>) {
+        self.stall.0.lock().stop_waiting();
+        self.task.wake_by_ref();
+    }
+}
+
+impl HttpBody for Upload {
+    type Data = Bytes;
+    type Error = axum::Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
+        // The wait begins before the attempt, since another thread may call the waker at any time after it.
+        if let Poll::Ready(Err(stalled)) = self.stall.watch(context, Poll::<()>::Pending, |()| 0) {
+            return Poll::Ready(Some(Err(axum::Error::new(stalled))));
+        }
+        let waker = Waker::from(Arc::new(UploadWaker { stall: self.stall.clone(), task: context.waker().clone() }));
+        let frame = ready!(Pin::new(&mut self.body).poll_frame(&mut Context::from_waker(&waker)));
+        let watched = self.stall.watch(context, Poll::Ready(frame), |frame| match frame {
+            Some(Ok(frame)) => frame.data_ref().map_or(0, Bytes::len),
+            Some(Err(_)) | None => 0,
+        });
+        Poll::Ready(ready!(watched).unwrap_or_else(|stalled| Some(Err(axum::Error::new(stalled)))))
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
+    }
+}
+
+impl Drop for Upload {
+    fn drop(&mut self) {
+        self.stall.0.lock().stop_waiting();
+    }
+}
+
+/// Fewer bytes don't end a stall, so that a trickle can't keep a slot.
+const PROGRESS_BYTES: usize = 16 << 10;
+
+#[cfg(test)]
+mod tests {
+    use std::io;
+    use std::time::Duration;
+
+    use axum::body::Body;
+    use futures::channel::mpsc;
+    use futures::poll;
+    use http_body_util::BodyExt;
+    use tokio::time::{Instant, advance};
+
+    use super::Stall;
+
+    #[tokio::test(start_paused = true)]
+    async fn an_upload_is_not_stalled_while_its_bytes_wait_for_the_node() {
+        let (client, pieces) = mpsc::unbounded::<io::Result<&'static str>>();
+        let stall = Stall::default();
+        let mut upload = stall.watch_upload(Body::from_stream(pieces));
+        let minute = Duration::from_secs(60);
+        assert!(poll!(upload.frame()).is_pending());
+        advance(minute).await;
+        assert_eq!(stall.duration(Instant::now()), minute);
+        client.unbounded_send(Ok("x")).unwrap();
+        advance(minute).await;
+        assert!(stall.duration(Instant::now()).is_zero() && !stall.end());
+        upload.frame().await.unwrap().unwrap();
+        assert!(poll!(upload.frame()).is_pending());
+        assert_eq!(stall.duration(Instant::now()), minute, "one byte is no progress");
+        assert!(stall.end() && upload.frame().await.unwrap().is_err());
+    }
+}
