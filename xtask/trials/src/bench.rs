@@ -38,6 +38,7 @@ mod threads;
 mod timed;
 mod transfers;
 mod upkeep;
+mod visitors;
 
 use std::path::PathBuf;
 use std::{fs, mem};

@@ -25,9 +25,11 @@ use xtask::{cache, process, tool};
 use crate::bench::process_table::resident_mib_max;
 use crate::bench::row::{Row, table};
 use crate::bench::stage::START_TIME_MAX;
+use crate::bench::visitors;
 
 /// Run 200 slow downloads and 200 uploads against one of three nodes, and check memory, /health and elections.
-/// Then let slow clients take all that they may, and time another client (needs micromamba and openssl)
+/// Then let slow clients take all that they may, and time another client. Over HTTP/1.1, also run 1,000 busy
+/// connections and 2,000 paused downloads behind a proxy (needs micromamba, openssl and 4,096 open files)
 #[derive(Debug, Args)]
 pub(crate) struct Transfers {
     /// Measure only this protocol
@@ -37,6 +39,10 @@ pub(crate) struct Transfers {
     /// Measure only the client beside slow clients
     #[arg(long)]
     slow_clients: bool,
+
+    /// Measure only the visitors behind a proxy
+    #[arg(long, conflicts_with_all = ["slow_clients", "only"])]
+    visitors: bool,
 
     /// The nodes' `transfer_memory_bytes`, in MiB; by default 256, and for slow clients also 128
     #[arg(long)]
@@ -68,12 +74,17 @@ impl Transfers {
                 continue;
             }
             let mut runs: Vec<(String, u32, Measure)> = Vec::new();
-            if !self.slow_clients {
+            if !self.slow_clients && !self.visitors {
                 let load = format!("{TRANSFERS} slow downloads and {TRANSFERS} uploads");
                 runs.push((load, self.budget_mib.unwrap_or(256), measure));
             }
-            for budget_mib in self.budget_mib.map_or_else(|| vec![128, 256], |mib| vec![mib]) {
-                runs.push(("a client beside slow clients".to_owned(), budget_mib, measure_beside_slow_clients));
+            if !self.visitors {
+                for budget_mib in self.budget_mib.map_or_else(|| vec![128, 256], |mib| vec![mib]) {
+                    runs.push(("a client beside slow clients".to_owned(), budget_mib, measure_beside_slow_clients));
+                }
+            }
+            if !self.slow_clients && protocol == Protocol::Http1 {
+                runs.push(("visitors behind a proxy".to_owned(), self.budget_mib.unwrap_or(256), measure_visitors));
             }
             for (load, budget_mib, measure) in runs {
                 let title = format!("{load} over {title}, with {budget_mib} MiB");
@@ -96,7 +107,8 @@ type Measure = fn(&Members, Protocol, &Path, &Path) -> Result<Vec<Row>>;
 fn start(programs: &Programs, protocol: Protocol, budget_mib: u32, directory: &Path) -> Result<Members> {
     let mut members = Members::form(programs, &directory.join("cluster"), NODES, Lifetime::Ours)?;
     let budget = format!("transfer_memory_bytes = {}\n", u64::from(budget_mib) << 20);
-    (0..NODES).try_for_each(|place| members.configure_http(place, &[API, GATEWAY], &budget))?;
+    let settings = format!("{budget}http_public_reads = true\nhttp_trusted_proxies = ['127.0.0.1']\n");
+    (0..NODES).try_for_each(|place| members.configure_http(place, &[API, GATEWAY], &settings))?;
     if protocol == Protocol::Http2 {
         tls::write_certificate(directory)?;
         // A loopback listener would have no TLS. These listeners require a token.
@@ -181,12 +193,8 @@ fn measure_beside_slow_clients(
     program: &Path,
     directory: &Path,
 ) -> Result<Vec<Row>> {
-    let add = |bytes: usize, profile: &str| -> Result<String> {
-        let file = directory.join("download");
-        fs::write(&file, random(bytes)?)?;
-        Ok(members.blockraft(["add", "--quiet", "--profile", profile, &file.to_string_lossy()])?.trim().to_owned())
-    };
-    let (large, small) = (add(SLOW_DOWNLOAD_BYTES, "unixfs-v1-2025")?, add(TIMED_BYTES, "kubo-v1")?);
+    let large = add(members, directory, SLOW_DOWNLOAD_BYTES, "unixfs-v1-2025")?;
+    let small = add(members, directory, TIMED_BYTES, "kubo-v1")?;
     let client = Client::new(members, protocol, program, directory, "fast")?;
     let idle = client.median_seconds(&small)?;
 
@@ -196,7 +204,8 @@ fn measure_beside_slow_clients(
     for number in 1..=SLOW_CLIENTS {
         let slow = Client::new(members, protocol, program, directory, &format!("slow-{number}"))?;
         for (server, method, paths) in [(slow.gateway, "GET", &gateway), (slow.api, "POST", &api)] {
-            for path in paths.iter().cycle() {
+            // New downloads replace those that have been paused for long, so status 429 may never come.
+            for path in paths.iter().cycle().take(SLOW_DOWNLOADS_MAX) {
                 let mut curl = slow.curl(server, path);
                 curl.args(["--interface", &format!("127.0.1.{number}"), "--request", method]);
                 let Some(mut download) = begin_download(&mut curl)? else { break };
@@ -221,6 +230,21 @@ fn measure_beside_slow_clients(
     }
     rows.extend(peak_memory(members)?);
     Ok(rows)
+}
+
+fn measure_visitors(members: &Members, _: Protocol, _: &Path, directory: &Path) -> Result<Vec<Row>> {
+    let small = add(members, directory, 1_000, "kubo-v1")?;
+    let large = add(members, directory, SLOW_DOWNLOAD_BYTES, "unixfs-v1-2025")?;
+    let mut rows = visitors::measure(members.gateway_address(0)?, &small, &large)?;
+    rows.extend(peak_memory(members)?);
+    Ok(rows)
+}
+
+/// Adds a file of random bytes, and returns its CID.
+fn add(members: &Members, directory: &Path, bytes: usize, profile: &str) -> Result<String> {
+    let file = directory.join("download");
+    fs::write(&file, random(bytes)?)?;
+    Ok(members.blockraft(["add", "--quiet", "--profile", profile, &file.to_string_lossy()])?.trim().to_owned())
 }
 
 /// Starts a download, and waits for its first byte. `None` for status 429.
@@ -407,6 +431,8 @@ const PIECE_INTERVAL: Duration = Duration::from_millis(200);
 const UPLOAD_BYTES: usize = 4 << 20;
 
 const SLOW_CLIENTS: usize = 4;
+/// One client's share of the most transfers that a port allows.
+const SLOW_DOWNLOADS_MAX: usize = 450;
 const SLOW_DOWNLOAD_BYTES: usize = 32 << 20;
 const FILL_TIME: Duration = Duration::from_secs(5);
 const TIMED_BYTES: usize = 8 << 20;
