@@ -31,6 +31,19 @@ async fn until_reported(node: &Node, text: &str) {
     .await;
 }
 
+/// Deletes the objects that the bucket failures in the node's status name.
+pub(crate) async fn delete_named_objects(cluster: &Cluster, node: &Node) {
+    for trouble in node.bucket_status().members.into_iter().filter_map(|member| member.trouble) {
+        assert!(!trouble.contains('…'), "shortened: {trouble}");
+        for pattern in trouble.split([' ', ',']).filter(|word| word.contains('/')) {
+            let (start, end) = pattern.split_once('*').unwrap_or((pattern, ""));
+            for key in cluster.bucket.objects_in(start).into_keys().filter(|key| key.ends_with(end)) {
+                cluster.bucket.objects.delete(&key).await.expect("the delete succeeds");
+            }
+        }
+    }
+}
+
 async fn assert_refuses_writes(node: &Node) {
     let mut results = node.put_many(vec![block(900), block(901)]).await;
     results.extend([node.put(block(0)).await, node.delete(*block(0).multihash()).await]);
@@ -112,6 +125,7 @@ async fn a_node_that_starts_beside_a_newer_state_changes_nothing_until_that_stat
     let wanted = node.bucket(BucketOperation::Purge).await.unwrap().purge_wanted;
     node.bucket(BucketOperation::Checkpoint).await.unwrap();
     until_reported(node, "a newer state").await;
+    until_reported(node, "delete 29990101T000000Z-00000000 and later").await;
     assert_refuses_writes(node).await;
     read_all(node, 0..8).await;
     assert!(cluster.bucket.objects_in("").contains_key(&pack));
@@ -197,11 +211,31 @@ async fn a_majority_that_returns_after_a_forced_recovery_deletes_nothing_and_the
     checkpoint(cluster.node(survivor)).await;
     let refused = cluster.node(survivor).bucket(BucketOperation::AdoptIfNewest).await;
     assert!(matches!(refused, Err(BucketError::LaterState { .. })), "{refused:?}");
+    // The second request must not count the time of the first.
+    for _ in 0..2 {
+        let refused = cluster.node(survivor).bucket(BucketOperation::Adopt).await;
+        assert_eq!(refused, Err(BucketError::OldClusterRuns));
+        put_all(old, [9]).await;
+    }
+    assert!(cluster.bucket.objects_in("/adoptions/").is_empty());
+
+    // Members that don't reach the bucket look stopped.
+    cluster.bucket.set([second, third], Some(Fault::ExpiredKey));
     cluster.node(survivor).bucket(BucketOperation::Adopt).await.unwrap();
+    cluster.bucket.set([second, third], None);
     until_reported(old, "a newer state").await;
     assert_refuses_writes(old).await;
     assert!(cluster.bucket.holds(&block(0)));
     put_all(cluster.node(survivor), [8]).await;
+
+    // One message has the whole way back.
+    cluster.crash(survivor).await;
+    let old = cluster.node(second);
+    delete_named_objects(&cluster, old).await;
+    until(old, "no member has a failure", |status| status.members.iter().all(|it| it.trouble.is_none())).await;
+    until_recorded(old, false).await;
+    put_all(old, [10]).await;
+    read_all(old, 9..11).await;
     cluster.stop().await;
 }
 

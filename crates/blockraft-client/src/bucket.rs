@@ -1,5 +1,7 @@
 //! Requests about the cluster's bucket.
 
+use core::time::Duration;
+
 use blockraft_types::{NodeId, Position};
 use blockraft_wire::EncodeError;
 use blockraft_wire::client::{BucketAnswer, BucketOperation, BucketStatus, GiveUpReason, Refusal, Response};
@@ -54,7 +56,7 @@ impl Client {
     /// Carries out a request about the bucket. Only the client `admin` may ask for more than the status.
     ///
     /// Returns the node that answered, and the status after the request. An attachment may take three times
-    /// [`request_time_max`](crate::ClientOptions::request_time_max).
+    /// [`request_time_max`](crate::ClientOptions::request_time_max), and an adoption a minute more than other requests.
     ///
     /// Cancellation: the outcome is unknown; ask again.
     ///
@@ -70,7 +72,11 @@ impl Client {
             | BucketOperation::MoveAcceptingLoss(_) => (RequestKind::Repeatable, 3),
             _ => (RequestKind::Repeatable, 1),
         };
-        let mut attempts = Attempts::new(self.pool.options.request_time_max.saturating_mul(times));
+        let mut time_max = self.pool.options.request_time_max.saturating_mul(times);
+        if matches!(operation, BucketOperation::Adopt | BucketOperation::AdoptIfNewest) {
+            time_max = time_max.saturating_add(ADOPTION_TIME);
+        }
+        let mut attempts = Attempts::new(time_max);
         let mut unknown = None;
         loop {
             let Answered { node, answer } = match self.pool.ask(operation, kind, &mut attempts).await {
@@ -135,3 +141,6 @@ impl Question for BucketOperation {
         true
     }
 }
+
+/// The node listens for members of the old cluster for 45 seconds.
+const ADOPTION_TIME: Duration = Duration::from_secs(60);

@@ -73,13 +73,14 @@ pub enum ColdError {
         key: String,
     },
     /// The prefix has a state that this cluster's log doesn't know: the members were started from old copies of their
-    /// disks, or a forced recovery has replaced them.
+    /// disks.
     #[error(
-        "the bucket has a newer state than this cluster, {id}: stop these nodes, and keep their disks. If no newer \
-         cluster exists, create one with `blockraft backup restore --take-over`"
+        "the bucket has a newer state than this cluster: stop it, keep its disks, and run \
+         `blockraft backup restore --take-over`. To lose those writes instead, delete {id} and later in manifests/ and \
+         points/"
     )]
     NewerHistory {
-        /// The id of the checkpoint or restore point.
+        /// The id of the first such checkpoint or restore point.
         id: String,
     },
     /// A second cluster uses the prefix too, and neither has replaced the other.
@@ -88,8 +89,17 @@ pub enum ColdError {
          permanently. Only to give up the other and its writes, delete {key}"
     )]
     Shared {
-        /// The other cluster's marker, or the pattern of its manifests.
+        /// The other cluster's marker, or the patterns of its saved states.
         key: String,
+    },
+    /// The cluster of a forced recovery has adopted the prefix.
+    #[error(
+        "the bucket has a newer state than this cluster, from a forced recovery. To keep this cluster, stop the other \
+         permanently, delete {keys}, then run `blockraft scrub`"
+    )]
+    Adopted {
+        /// The other cluster's adoption notice, and the patterns of its saved states.
+        keys: String,
     },
 }
 

@@ -186,13 +186,43 @@ impl Folder {
         Ok(is_back.then(|| CLUSTER_MARKER.to_owned()))
     }
 
-    /// Shows a [takeover](Self::take_over) that this cluster runs, by deleting its call.
-    pub(crate) async fn answer_call(&self) -> Result<(), ColdError> {
-        let call = format!("{PROBES}/{CALL}");
-        if self.read(&call, 0..1).await?.is_some() {
-            self.delete_signal(&call).await?;
+    /// Shows a [takeover](Self::take_over), or the adoption of another epoch, that this cluster runs, by deleting its call.
+    pub(crate) async fn answer_call(&self, epoch: Epoch) -> Result<(), ColdError> {
+        if self.read(&call_key(), 0..1).await?.is_some() && !self.has_call(call_prefix(epoch)).await? {
+            self.delete_signal(&call_key()).await?;
         }
         Ok(())
+    }
+
+    /// Leaves a call that the running members of every other epoch delete within 300 [beats](crate::ColdPolicy::beat).
+    ///
+    /// # Errors
+    /// A request failed.
+    #[doc(hidden)]
+    pub async fn call_other_epochs(&self, epoch: Epoch, node: NodeId) -> Result<(), ColdError> {
+        self.put(&call_key(), call_of(epoch, node).into()).await
+    }
+
+    /// Whether the call that `node` has left is still there.
+    ///
+    /// # Errors
+    /// The request failed.
+    #[doc(hidden)]
+    pub async fn has_call_of(&self, epoch: Epoch, node: NodeId) -> Result<bool, ColdError> {
+        self.has_call(call_of(epoch, node)).await
+    }
+
+    async fn has_call(&self, prefix: String) -> Result<bool, ColdError> {
+        Ok(self.read(&call_key(), 0..prefix.len() as u64).await?.is_some_and(|found| found == prefix.as_bytes()))
+    }
+
+    /// Deletes the call.
+    ///
+    /// # Errors
+    /// A request failed.
+    #[doc(hidden)]
+    pub async fn end_call(&self) -> Result<(), ColdError> {
+        self.delete_signal(&call_key()).await
     }
 
     pub(crate) async fn mark(&self) -> Result<(), ColdError> {
@@ -250,6 +280,20 @@ impl Folder {
     }
 }
 
+fn call_key() -> String {
+    format!("{PROBES}/{CALL}")
+}
+
+/// The call of a takeover is only the line break, so every epoch deletes it.
+fn call_prefix(epoch: Epoch) -> String {
+    format!("{:08x} ", epoch.0)
+}
+
+/// A call names its node, so that another node's new call doesn't hide that this one was deleted.
+fn call_of(epoch: Epoch, node: NodeId) -> String {
+    format!("{}{}\n", call_prefix(epoch), node.0)
+}
+
 /// The key of a pack in its folder.
 #[must_use]
 pub fn pack_key(pack: &Pack) -> String {
@@ -287,7 +331,7 @@ pub(crate) fn unless_absent(deleted: Result<(), ObjectError>) -> Result<(), Cold
 
 pub(crate) const PROBES: &str = "probes";
 
-/// The probe that a takeover leaves for the members.
+/// The probe that a takeover or an adoption leaves for the members.
 pub(crate) const CALL: &str = "call";
 
 const MARKER: &str = "A blockraft cluster keeps its blocks in this folder. Other copies of the blocks may not exist.\n";

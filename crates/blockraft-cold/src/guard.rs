@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 
 use blockraft_catalog::Label;
 use blockraft_catalog::cold::{Epoch, Tier};
+use blockraft_packs::forks::adoption_key;
 use blockraft_packs::layout::{MANIFESTS, POINTS};
 use blockraft_packs::manifest;
 use futures::future::try_join4;
@@ -149,10 +150,10 @@ async fn check(round: &Round<'_>) -> Result<Ownership, ColdError> {
     })
 }
 
-/// The newest state of the current epoch, if it is later than all that the catalog has begun.
+/// The first state of the current epoch that is later than all that the catalog has begun.
 fn newer_state<'a>(tier: &Tier, ids: impl Iterator<Item = &'a String>) -> Option<&'a String> {
     let last_begun = manifest::id(tier.checkpoint_time, tier.epoch.0);
-    ids.filter(|id| epoch_of(id) == Some(tier.epoch)).max().filter(|newest| last_begun < **newest)
+    ids.filter(|id| epoch_of(id) == Some(tier.epoch)).filter(|id| last_begun < **id).min()
 }
 
 fn unknown_epoch(tier: &Tier, id: &str) -> Option<Epoch> {
@@ -175,10 +176,12 @@ async fn recovered_elsewhere(
         let state = folder.read(&manifest::key(id), 0..*length).await?.unwrap_or_default();
         let Ok(state) = manifest::Backup::decode(id, &state) else { continue };
         if state.is_checkpoint && state.cluster == round.member.cluster().to_string() {
+            let states = format!("{MANIFESTS}/*-{0:08x} and {POINTS}/*-{0:08x}", epoch.0);
             if folder.has_adopted(epoch).await? {
-                return Ok(Ownership::Replaced(ColdError::NewerHistory { id: id.clone() }));
+                let keys = format!("{}, {states}", adoption_key(epoch.0));
+                return Ok(Ownership::Replaced(ColdError::Adopted { keys }));
             }
-            ownership = Ownership::Shared(ColdError::Shared { key: format!("{MANIFESTS}/*-{:08x}", epoch.0) });
+            ownership = Ownership::Shared(ColdError::Shared { key: states });
         }
     }
     Ok(ownership)

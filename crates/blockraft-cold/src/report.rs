@@ -78,7 +78,7 @@ impl Reporter {
         let tried = async {
             let folder = round.folder().await?;
             if !is_asked {
-                folder.answer_call().await?;
+                folder.answer_call(round.tier.epoch).await?;
             }
             match self.proved == Some(round.tier.since) && !has_failed {
                 true => folder.check_marker().await,

@@ -103,6 +103,13 @@ impl Folder {
         self.delete_unmarked(&format!("{HOLDERS}/{holder}")).await
     }
 
+    /// Whether a takeover began `epoch`. It has checked for running members, and removed their marker.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn was_taken_over_in(&self, epoch: Epoch) -> bool {
+        self.marker.strip_prefix(HOLDERS).and_then(|name| epoch_of(name.trim_start_matches('/'))) == Some(epoch)
+    }
+
     /// The change that begins `epoch` after all epochs and times in the folder.
     async fn succession(&self, epoch: Epoch) -> Result<ColdChange, ColdError> {
         let of_pack = |name: &str| {

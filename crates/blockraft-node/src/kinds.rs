@@ -63,7 +63,7 @@ fn stored_failure_kind(reason: &str) -> ErrorKind {
 error_kinds! {
     BucketError {
         Self::NotAttached | Self::OtherBucket { .. } | Self::AwaitsAdoption | Self::Outdated => Conflict,
-        Self::Moving { .. } | Self::LaterState { .. } => Conflict,
+        Self::Moving { .. } | Self::LaterState { .. } | Self::OldClusterRuns => Conflict,
         Self::LongAddress | Self::NoRoom { .. } => Invalid,
         Self::Unusable { .. } | Self::NoCopy { .. } => Failed,
         Self::Silent { .. } => Unavailable,

@@ -101,6 +101,13 @@ pub enum BucketError {
         /// The failure.
         trouble: String,
     },
+    /// A member of the old cluster has responded to the check before an adoption.
+    #[error(
+        "nothing was changed, because members of the old cluster are running, and would lose blocks. If this is a \
+         rehearsal, stop it. Otherwise stop them permanently, upgrade any members of this cluster that run 0.6.0 or \
+         older, and try again"
+    )]
+    OldClusterRuns,
 }
 
 impl Node {
@@ -118,7 +125,8 @@ impl Node {
     }
 
     /// Carries out a request about the bucket, for administrators only. An attachment takes up to three times as long
-    /// as other requests.
+    /// as other requests. After a forced recovery, an adoption listens for running old members for 450
+    /// [beats](ColdPolicy::beat), which is 45 seconds by default.
     ///
     /// # Errors
     /// See [`BucketError`].
@@ -160,9 +168,16 @@ impl Node {
             (BucketOperation::AdoptIfNewest, _) => {
                 let tier = attached?;
                 self.refuse_later_state(tier).await?;
+                self.refuse_running_members(tier).await?;
+                // Members that stopped during the wait may have saved a final state.
+                self.refuse_later_state(tier).await?;
                 (tier.id, ColdChange::Adopt)
             }
-            (BucketOperation::Adopt, _) => (attached?.id, ColdChange::Adopt),
+            (BucketOperation::Adopt, _) => {
+                let tier = attached?;
+                self.refuse_running_members(tier).await?;
+                (tier.id, ColdChange::Adopt)
+            }
             (operation, _) => return Err(unavailable(format!("this node doesn't know the request {operation:?}"))),
         };
         self.change_bucket(id, change).await?;
@@ -184,6 +199,45 @@ impl Node {
                 Err(error) => {
                     Err(BucketError::Unusable { node: self.shared.identity.node, trouble: error.to_string() })
                 }
+            }
+        })
+    }
+
+    /// A request that repeats a cancelled one continues its wait, so a client with a short timeout gets through too.
+    fn refuse_running_members<'a>(&'a self, tier: &'a Tier) -> BoxFuture<'a, Result<(), BucketError>> {
+        Box::pin(async move {
+            if tier.former.is_empty() {
+                return Ok(());
+            }
+            let bucket = &self.shared.reader.bucket;
+            let beat = bucket.policy.lock().beat;
+            let node = self.shared.identity.node;
+            let is_answered = async {
+                let folder = bucket.folder(tier).await?;
+                if folder.was_taken_over_in(tier.epoch) {
+                    return Ok(false);
+                }
+                let mut called_at = bucket.called_at.lock().await;
+                let since = match *called_at {
+                    Some(since) if folder.has_call_of(tier.epoch, node).await? => since,
+                    Some(_) | None => {
+                        *called_at = None;
+                        folder.call_other_epochs(tier.epoch, node).await?;
+                        *called_at.insert(Instant::now())
+                    }
+                };
+                while since.elapsed() < beat * CALL_BEATS {
+                    sleep(beat * CALL_CHECK_BEATS).await;
+                    if !folder.has_call_of(tier.epoch, node).await? {
+                        return Ok(true);
+                    }
+                }
+                folder.end_call().await.map(|()| false)
+            };
+            match is_answered.await {
+                Ok(false) => Ok(()),
+                Ok(true) => Err(BucketError::OldClusterRuns),
+                Err(error) => Err(BucketError::Unusable { node, trouble: ColdError::to_string(&error) }),
             }
         })
     }
@@ -361,3 +415,7 @@ fn unavailable(error: impl ToString) -> BucketError {
 }
 
 const REPORTS_PAUSE: Duration = Duration::from_millis(20);
+
+/// Members look for a call every 300 beats.
+const CALL_BEATS: u32 = 450;
+const CALL_CHECK_BEATS: u32 = 10;

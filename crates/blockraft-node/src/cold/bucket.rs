@@ -36,6 +36,8 @@ pub(crate) struct Bucket {
     pub(crate) traffic: Arc<Mutex<BucketTraffic>>,
     /// Places for the repairs that failed cold reads begin.
     pub(crate) repairs: Arc<Semaphore>,
+    /// When an adoption last called the old cluster. Locked while it waits for a response.
+    pub(crate) called_at: tokio::sync::Mutex<Option<Instant>>,
     opened: Mutex<Option<Opened>>,
     /// Held while the folder is opened: concurrent callers share the result.
     opening: tokio::sync::Mutex<()>,
@@ -58,6 +60,7 @@ impl Bucket {
             gauge: Arc::default(),
             traffic: Arc::default(),
             repairs: Arc::new(Semaphore::new(REPAIRS_MAX)),
+            called_at: tokio::sync::Mutex::default(),
             opened: Mutex::default(),
             opening: tokio::sync::Mutex::default(),
         }

@@ -132,6 +132,9 @@ async fn carry_out(client: &Client, command: BucketCommand, output: &mut Output)
         BucketCommand::Adopt(AdoptArguments { discard_later_state, .. }) => {
             let attempt = "adopting the bucket's objects";
             let (_, before) = ask(client, attempt, &BucketOperation::Status).await?;
+            if before.awaits_adoption {
+                output.remark("Checking that the old cluster is stopped. After a forced recovery, this takes 45 s.");
+            }
             let operation = if discard_later_state { BucketOperation::Adopt } else { BucketOperation::AdoptIfNewest };
             let (_, status) = match client.bucket(&operation).await {
                 Err(BucketError::OldRelease { node }) => {
@@ -305,8 +308,9 @@ Exit code 4: the cluster stopped responding. The operation resumes when the
 cluster is available again.";
 
 const ADOPT_DANGER: &str = "After a forced recovery or a takeover, the cluster keeps all older objects, because the lost members may still \
-    be running and need them. Adoption allows the cluster to delete those objects. Any old member that is running, \
-    or starts again, then loses blocks permanently.";
+    be running and need them. Adoption allows the cluster to delete those objects. Any old member that starts again \
+    then loses blocks permanently. After a forced recovery, the command first waits 45 seconds, and fails if an old \
+    member is running.";
 
 const ADOPT_HELP: &str = "JSON: {\"outcome\": \"adopted\" | \"nothing to adopt\", \"folder\"}";
 
