@@ -31,6 +31,7 @@ use crate::parts::custom::{CustomParts, TransportContext};
 use crate::parts::file_watch::FileWatch;
 use crate::parts::stores::{Room, Stores};
 use crate::rebuild::watch::demand_rebuild;
+use crate::rehearsal::{self, ReadOnly};
 use crate::scrub_file::ScrubFile;
 use crate::settings::{INLINE_BYTES_MAX, Settings};
 use crate::stored_fence::StoredFence;
@@ -55,6 +56,7 @@ pub(crate) struct Assembled {
     /// Without threads if the program has an opener of its own.
     pub(crate) default_opener: DefaultOpener,
     pub(crate) catalog_health: Option<Arc<Health>>,
+    pub(crate) is_rehearsal: bool,
 }
 
 /// Starts the node of a data directory. After an error, no part stays open.
@@ -73,7 +75,12 @@ pub(crate) async fn assemble(
     let stored_fence = StoredFence::read(directory).or_kind(ErrorKind::Storage)?;
     let room = Room { reserve_bytes: settings.disk_reserve_bytes, local_bytes: cold.local_bytes, cache_bytes };
     let reserve_bytes = if custom.stores.blocks.is_some() { 0 } else { room.reserve_or_default() };
-    let opener: Arc<dyn BucketOpener> = custom.bucket_opener.unwrap_or_else(|| Arc::new(default_opener.clone()));
+    let mut opener: Arc<dyn BucketOpener> = custom.bucket_opener.unwrap_or_else(|| Arc::new(default_opener.clone()));
+    let is_rehearsal = rehearsal::is_marked(directory).or_kind(ErrorKind::Storage)?;
+    if is_rehearsal {
+        warn!("serving_rehearsal");
+        opener = Arc::new(ReadOnly(opener));
+    }
     let Stores { log, blocks, table, file_watch, record, damage, catalog_health } =
         Stores::open(directory, custom.stores, &config, room).await?;
     let (scrub_file, mut checkpoint) = ScrubFile::open(directory.path());
@@ -103,7 +110,7 @@ pub(crate) async fn assemble(
         incarnation,
         boot,
         reset_key: directory.reset_key.clone(),
-        wire_versions: if custom.transport.is_some() { NO_PEERS } else { WIRE_VERSIONS },
+        wire_versions: if is_rehearsal || custom.transport.is_some() { NO_PEERS } else { WIRE_VERSIONS },
         policy: Arc::<KnownMembers>::clone(&policy),
         limits: QuicLimits::default(),
     });
@@ -114,7 +121,7 @@ pub(crate) async fn assemble(
 
     let mut transport: Arc<dyn Transport> = Arc::<QuicTransport>::clone(&quic);
     let starting = async {
-        if let Some(open) = custom.transport {
+        if let Some(open) = custom.transport.filter(|_| !is_rehearsal) {
             let (peer, credentials) = (Peer { node, incarnation, boot }, directory.credentials.clone());
             let inner =
                 open(TransportContext { cluster, peer, address, credentials }).await.or_kind(ErrorKind::Network)?;
@@ -169,6 +176,7 @@ pub(crate) async fn assemble(
                     file_watch,
                     default_opener,
                     catalog_health,
+                    is_rehearsal,
                 },
                 clients,
             ))

@@ -373,6 +373,7 @@ impl ServerBuilder {
         let (assembled, clients) =
             assembled.inspect_err(|error| rollback_verdict::keep(&directory.rollback_verdict(), error.causes()))?;
         let (node, address) = (assembled.node.clone(), assembled.quic.local_address());
+        let swarm = swarm.filter(|_| !assembled.is_rehearsal);
         let follower = Follower::start(&node, known, denylist.clone()).await;
         let (hosts, listeners) = (follower.hosts(), follower.listeners());
         node.memory_budget().set_total(beside.memory_budget_bytes());

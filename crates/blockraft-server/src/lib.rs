@@ -89,6 +89,7 @@ mod open_files;
 mod own_references;
 mod parts;
 mod rebuild;
+mod rehearsal;
 mod rollback_verdict;
 mod scrub_file;
 mod server;

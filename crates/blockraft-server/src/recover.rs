@@ -30,7 +30,7 @@ use crate::file_access::is_present;
 use crate::formation::volume::Volume;
 use crate::rebuild::kept;
 use crate::stored_fence::{self, StoredFence};
-use crate::{durable_file, expiry_pause, location, rollback_verdict};
+use crate::{durable_file, expiry_pause, location, rehearsal, rollback_verdict};
 
 /// The part of a cluster's state that a data directory holds.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -224,6 +224,27 @@ pub async fn recover(path: &Path, lost: &BTreeSet<NodeId>) -> Result<Recovered, 
     durable_file::remove(&verdict).context("clearing the data directory's rollback marker")?;
     stored_fence::lift(&directory)?;
     Ok(Recovered { before, plan })
+}
+
+/// Marks a copy of a data directory as a rehearsal, durably. Call this before [`recover`].
+///
+/// Its node then only reads the bucket, has no swarm, and connects to no other node.
+///
+/// # Errors
+///
+/// The path is no data directory, a process serves the directory, or the file `rehearsal` can't be written.
+pub fn mark_as_rehearsal(path: &Path) -> Result<(), anyhow::Error> {
+    rehearsal::mark(&DataDir::open_as_owner(path)?)
+}
+
+/// Whether the directory of a stopped node is [marked](mark_as_rehearsal) as a rehearsal.
+///
+/// # Errors
+///
+/// The path is no data directory, or a process serves the directory.
+#[doc(hidden)]
+pub fn is_rehearsal(path: &Path) -> Result<bool, anyhow::Error> {
+    rehearsal::is_marked(&DataDir::open(path)?)
 }
 
 /// The voter that has reported a stopped node as removed; `None` unless the node is fenced.

@@ -7,7 +7,9 @@ use blockraft::recover::{Recovered, Survey, further_checkpoint, is_rolled_back, 
 use blockraft_driver::forced_recovery::{Plan, RecoveryRefusal};
 use blockraft_server::MemberNames;
 use blockraft_server::data_dir::NodeFile;
-use blockraft_server::recover::{bucket_prefix, data_dir_in, fenced_by, lift_fence, starts_with_secret};
+use blockraft_server::recover::{
+    bucket_prefix, data_dir_in, fenced_by, is_rehearsal, lift_fence, mark_as_rehearsal, starts_with_secret,
+};
 use blockraft_types::{Membership, NodeId, Position};
 use clap::Args;
 use serde_json::json;
@@ -38,15 +40,23 @@ pub(crate) struct RecoverArguments {
     /// Let a removed node take part again, after a mistaken recovery of another node
     #[arg(long, conflicts_with_all = ["lost", "from_snapshot", "accept_data_loss"])]
     lift_fence: bool,
+    /// Recover a copy of a volume as a test. Its node only reads the bucket, has no swarm, and connects to no member
+    #[arg(long, requires = "accept_data_loss", conflicts_with = "lift_fence")]
+    rehearsal: bool,
 }
 
 pub(crate) async fn run(arguments: &RecoverArguments, output: &mut Output) -> Result<Exit, Failure> {
-    let RecoverArguments { data, lost, from_snapshot, accept_data_loss, lift_fence } = arguments;
+    let RecoverArguments { data, lost, from_snapshot, accept_data_loss, lift_fence, rehearsal } = arguments;
     let data = data.iter().map(|path| data_dir_in(path).map_err(|error| unreadable(path, &error)));
     let data = data.collect::<Result<Vec<_>, _>>()?;
     match data.as_slice() {
         directories if *lift_fence => lift_fences(directories, output),
-        [survivor] if *accept_data_loss => go_on(survivor, lost, *from_snapshot, output).await,
+        [survivor] if *accept_data_loss => {
+            if *rehearsal {
+                mark_as_rehearsal(survivor).map_err(|error| unreadable(survivor, &error))?;
+            }
+            go_on(survivor, lost, *from_snapshot, output).await
+        }
         _ if *accept_data_loss => {
             Err(Failure::usage("give --data only once: after a recovery, one node goes on alone"))
         }
@@ -210,11 +220,18 @@ async fn go_on(path: &Path, lost: &[IdOrName], is_snapshot: bool, output: &mut O
         ));
     }
     name_later_state(path, remnant.reach(), output).await;
+    if is_rehearsal(path).map_err(failed)? {
+        output.remark(
+            "next: serve this copy at another address, and check its data. It is a rehearsal: it only reads the \
+             bucket, has no swarm, and connects to no member. Delete it afterwards",
+        );
+        return Ok(Exit::Done);
+    }
     // That search has reported a catalog that can't be read.
     if let Ok(Some(prefix)) = bucket_prefix(path) {
         output.warn(format_args!(
-            "once started, this node writes to {prefix}. If this is a rehearsal on a copy, first replace its bucket \
-             credentials with read-only ones"
+            "once started, this node writes to {prefix}. If this is a rehearsal on a copy, first repeat this \
+             command with --rehearsal"
         ));
     }
     if starts_with_secret(path) {

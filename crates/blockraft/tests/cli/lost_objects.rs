@@ -160,6 +160,34 @@ fn an_old_disk_of_a_single_node_is_fenced_until_a_recovery_pauses_expiry() {
 }
 
 #[test]
+fn a_rehearsal_changes_nothing_in_the_bucket_and_has_no_swarm() {
+    let Saved { mut node, prefix } = Saved::new();
+    let contents = || -> BTreeMap<PathBuf, Vec<u8>> {
+        objects(Path::new(&prefix)).into_iter().map(|path| (path.clone(), fs::read(path).unwrap())).collect()
+    };
+    // The second copy is the control.
+    for (copy, options) in [("rehearsed", &["--rehearsal"][..]), ("recovered", &[])] {
+        let is_real = options.is_empty();
+        let copying = format!(
+            "cp -a blockraft-data/node-1 {copy} && echo 'swarm_listen = \"127.0.0.1:0\"' >> {copy}/blockraft.toml"
+        );
+        assert!(shell(node.folder()).args(["-c", &copying]).status().unwrap().success());
+        let before = contents();
+        node.done(&[&["recover", "--data", copy, "--from-snapshot", "--accept-data-loss"], options].concat());
+        node.start_again_with(&["--data", copy]);
+        node.put(copy.as_bytes());
+        let key = node.run(&["key", "gen", "site"]);
+        assert_eq!(key.code == 0, is_real, "{}", key.stderr);
+        if !is_real {
+            let refused = node.run(&["bucket", "adopt", "--accept-data-loss", "--discard-later-state"]);
+            assert!(refused.code == 1 && refused.stderr.contains("is a rehearsal"), "{}", refused.stderr);
+        }
+        assert!(node.terminate().success());
+        assert_eq!(contents() != before, is_real);
+    }
+}
+
+#[test]
 fn a_restore_to_a_time_warns_of_states_from_the_future() {
     let node = LoneNode::start();
     let id = node.done(&["backup", "create", "safe"])[0]["id"].as_str().unwrap().to_owned();
