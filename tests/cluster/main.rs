@@ -15,6 +15,7 @@ mod folders;
 mod health;
 mod leadership;
 mod members;
+mod operator;
 mod partitions;
 mod pin_races;
 mod pin_set;

@@ -1,6 +1,7 @@
 //! The cluster: members, their disks, and the network between them.
 
 use core::time::Duration;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use blockraft_blocks::memory::MemoryStore;
@@ -31,6 +32,8 @@ pub struct Cluster {
     tune: fn(&mut NodeConfig),
     delays: Delays,
     members: Vec<Member>,
+    /// The members that no start connects to any other.
+    apart: BTreeSet<NodeId>,
     /// The releases that nodes find at each other, for tests of upgrades.
     pub versions: Versions,
     /// The bucket that all nodes open, once one is attached.
@@ -111,7 +114,9 @@ impl Cluster {
         let genesis = Membership::of_voters((1..=size).map(|id| (NodeId(id), incarnation(NodeId(id)))));
         let members = (1..=size).map(|id| Member::formatted(NodeId(id), Origin::Founder)).collect();
         let network = Network::new();
-        let mut cluster = Self { network, genesis, tune, delays, members, versions, bucket: TestBucket::default() };
+        let apart = BTreeSet::new();
+        let bucket = TestBucket::default();
+        let mut cluster = Self { network, genesis, tune, delays, members, apart, versions, bucket };
         // All at once, since each node asks the others about its own past.
         let prepared: Vec<_> = (1..=size).map(|id| (NodeId(id), cluster.prepare(NodeId(id)))).collect();
         let starting = prepared.into_iter().map(|(id, (config, parts))| cluster.member(id).start(config, parts));
@@ -290,6 +295,7 @@ impl Cluster {
         let (network, genesis, tune) = (self.network.clone(), self.genesis.clone(), self.tune);
         let (versions, delays) = (self.versions.clone(), self.delays);
         let others: Vec<NodeId> = self.ids().filter(|other| *other != id).collect();
+        let apart = self.apart.clone();
         let member = self.member_mut(id);
         assert!(member.node.is_none(), "member {id} runs already");
         member.boots += 1;
@@ -305,7 +311,11 @@ impl Cluster {
             Arc::new(Hooked(AgedTransport { node: id, versions, inner: Hooked(DistantTransport::new(inner, delays)) }))
         };
         for other in others {
-            network.reconnect(id, other);
+            if apart.contains(&id) || apart.contains(&other) {
+                network.disconnect(id, other);
+            } else {
+                network.reconnect(id, other);
+            }
             transport.set_peer(other, Some(network.address()));
         }
         let mut config = NodeConfig { origin: member.origin, ..NodeConfig::new(identity, genesis) };
@@ -326,6 +336,12 @@ impl Cluster {
     /// Ends all connections of a member, visibly for both sides.
     pub fn isolate(&self, id: NodeId) {
         self.ids().filter(|other| *other != id).for_each(|other| self.network.disconnect(id, other));
+    }
+
+    /// Isolates a member for all later starts too, as its refusals do after a forced recovery.
+    pub fn keep_apart(&mut self, id: NodeId) {
+        self.apart.insert(id);
+        self.isolate(id);
     }
 
     /// Undoes [`isolate`](Self::isolate).

@@ -14,7 +14,7 @@ use crate::quorum::{follows, is_member, reaches};
 pub(crate) fn problems(seen: &Observations, view: &GroupStatus) -> Vec<Problem> {
     let mut found: Vec<Problem> = view.members.iter().flat_map(|member| member_problems(seen, member.node)).collect();
     // Only a leader certainly knows all new members.
-    let others = seen.reports().filter(|report| !is_member(view, report.status.node));
+    let others = seen.all_reports().filter(|report| !is_member(view, report.status.node));
     let removed = others.filter(|report| view.role == Role::Leader || report.superseded_by.is_some());
     let mut removed: BTreeMap<_, _> = removed.map(|report| (report.status.node, report.superseded_by)).collect();
     // Members don't ask removed nodes, but list the ones that they refuse among their peers.
@@ -41,6 +41,9 @@ pub fn member_problems(seen: &Observations, node: NodeId) -> Vec<Problem> {
     let Some(view) = seen.view() else { return Vec::new() };
     let observation = seen.of(node);
     let kinds = match observation.map(|it| &it.report) {
+        Some(Ok(report)) if seen.is_undone(report) => {
+            vec![ProblemKind::NotFollowing(Some("it runs on a forced recovery that was undone".to_owned()))]
+        }
         Some(Ok(report)) => {
             let unknown = observation.and_then(|it| it.incomplete.clone()).map(ProblemKind::HealthUnknown);
             reported_problems(seen, view, report).into_iter().chain(unknown).collect()
@@ -50,7 +53,7 @@ pub fn member_problems(seen: &Observations, node: NodeId) -> Vec<Problem> {
             let behind = is_far.then_some(ProblemKind::CatchingUp(None));
             is_full.then_some(ProblemKind::DiskFull(None)).into_iter().chain(behind).collect()
         }
-        Some(Err(NoReport::NotAdmitted)) => vec![not_admitted(seen, node)],
+        Some(Err(NoReport::NotAdmitted)) => vec![ProblemKind::NotAdmitted(address_of(seen, node))],
         Some(Err(NoReport::Unreachable(Some(cause)))) => vec![ProblemKind::Down(Some(cause.clone()))],
         Some(Err(NoReport::Unreachable(None))) | None => {
             vec![ProblemKind::Down(seen.hearsay(node).find_map(|peer| peer.connect_failure.clone()))]
@@ -59,10 +62,9 @@ pub fn member_problems(seen: &Observations, node: NodeId) -> Vec<Problem> {
     kinds.into_iter().map(|kind| problem(view, node, kind)).collect()
 }
 
-fn not_admitted(seen: &Observations, node: NodeId) -> ProblemKind {
-    // `members admit` needs the address as it is configured, and the observer may know only the IP address.
-    let configured = seen.hearsay(node).find_map(|peer| peer.address.clone());
-    ProblemKind::NotAdmitted(configured.or_else(|| seen.of(node)?.address.clone()))
+/// `members admit` needs the address as it is configured, and the observer may know only the IP address.
+pub(crate) fn address_of(seen: &Observations, node: NodeId) -> Option<String> {
+    seen.hearsay(node).find_map(|peer| peer.address.clone()).or_else(|| seen.of(node)?.address.clone())
 }
 
 fn reported_problems(seen: &Observations, view: &GroupStatus, report: &MemberReport) -> Vec<ProblemKind> {

@@ -3,11 +3,13 @@
 use core::fmt;
 
 use blockraft_types::NodeId;
-use blockraft_wire::client::{CatalogAlarm, GroupStatus};
+use blockraft_wire::client::{CatalogAlarm, GroupStatus, MemberReport};
 
+use crate::diagnosis::address_of;
 use crate::names::Names;
+use crate::observation::Observations;
 use crate::problem::{Problem, ProblemKind};
-use crate::quorum::{is_quorum, reaches, voters};
+use crate::quorum::{is_member, is_quorum, reaches, voters};
 
 /// What to do about a cluster's most urgent problem. It is displayed as sentences, without a final full stop.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -74,9 +76,53 @@ pub enum NextStep {
     AdoptBucket,
     /// Import the keys of published IPNS names, or unpublish the names.
     ImportKeys,
+    /// Finish undoing a forced recovery, which still fences some members.
+    LiftFences {
+        /// The fenced members.
+        nodes: Vec<NodeId>,
+        /// The recovered node.
+        by: NodeId,
+    },
+    /// Wipe and replace a member whose forced recovery was undone.
+    ReplaceDisk {
+        /// The member.
+        node: NodeId,
+        /// Its address, if known.
+        address: Option<String>,
+    },
+    /// Force a recovery without these voters, whose own recovery was undone, since the others are no majority.
+    RecoverWithout(Vec<NodeId>),
 }
 
 impl NextStep {
+    /// The step while a member's forced recovery is undone, and its disk isn't replaced yet. It comes before all others,
+    /// which could start that disk or prefer its history.
+    pub(crate) fn after_undo(seen: &Observations, problems: &[Problem], has_quorum: bool) -> Option<Self> {
+        let view = seen.view()?;
+        let is_undone = |node: &NodeId| {
+            let mut undone = seen.reports().flat_map(MemberReport::undone_recoveries);
+            is_member(view, *node) && seen.report(*node).is_none() && undone.any(|it| it == *node)
+        };
+        let undone: Vec<NodeId> = view.members.iter().map(|member| member.node).filter(is_undone).collect();
+        let node = undone.iter().find(|node| seen.is_up(**node)).or(undone.first()).copied()?;
+        if let Some(by) = seen.reports().filter_map(|report| report.superseded_by).find(is_undone) {
+            let fenced = seen.reports().filter(|report| report.superseded_by == Some(by));
+            return Some(Self::LiftFences { nodes: fenced.map(|report| report.status.node).collect(), by });
+        }
+        if problems.iter().any(|problem| matches!(problem.kind, ProblemKind::Removed(Some(_)))) {
+            // A later recovery of another member decides who is left.
+            return None;
+        }
+        if has_quorum || seen.is_up(node) {
+            return Some(Self::ReplaceDisk { node, address: address_of(seen, node) });
+        }
+        if !is_quorum(view, |voter| !undone.contains(&voter)) {
+            return Some(Self::RecoverWithout(undone));
+        }
+        let is_other = |problem: &&Problem| problem.node.is_none_or(|node| !undone.contains(&node));
+        Self::of(&problems.iter().filter(is_other).cloned().collect::<Vec<_>>(), Some(view))
+    }
+
     /// The step that solves the first of the ranked `problems`.
     pub(crate) fn of(problems: &[Problem], view: Option<&GroupStatus>) -> Option<Self> {
         let (first, others) = problems.split_first()?;
@@ -153,13 +199,13 @@ impl NextStep {
                 let Some(by) = by.as_ref().map(label) else { return Ok(()) };
                 write!(
                     f,
-                    ". If a forced recovery on {by} was a mistake, stop {by} instead, and run \
-                     `blockraft recover --data DIR --lift-fence` on each removed node while it is stopped"
+                    ". If a forced recovery on {by} was a mistake, stop {by} instead, wipe its disk, \
+                     and run `blockraft recover --data DIR --lift-fence` on each removed node while it is stopped"
                 )
             }
             Self::UseSuccessor => f.write_str(
                 "Stop its members, keep their disks, and use the cluster that replaced it. To keep this cluster \
-                 instead, see `blockraft bucket status`",
+                 instead, stop the other one permanently, and do what `blockraft bucket status` says",
             ),
             Self::Start { node, may_have_moved } => {
                 write!(f, "Start {}, or check the network. If it hangs, restart it.", label(node))?;
@@ -223,6 +269,28 @@ impl NextStep {
             Self::ImportKeys => f.write_str(
                 "Before the name expires, run `blockraft key import --backup TARGET --encryption-key FILE`, or \
                  `blockraft key import NAME FILE`. To give the name up, run `blockraft name unpublish --key IPNS_NAME`",
+            ),
+            Self::LiftFences { nodes, by } => write!(
+                f,
+                "The forced recovery of {} was undone, so stop it and wipe its disk. Then stop {}, run \
+                 `blockraft recover --data DIR --lift-fence` on each, and start them again",
+                label(by),
+                listed(nodes)
+            ),
+            Self::ReplaceDisk { node, address } => write!(
+                f,
+                "The forced recovery of {} was undone, so never run it on its old disk: stop it, and wipe that disk. \
+                 Then start it on an empty volume, and run `blockraft members admit {}`; in a cluster created by \
+                 `init`, run `blockraft members remove {node}`, and add a new member as described in \
+                 `blockraft members --help`",
+                label(node),
+                address.as_deref().unwrap_or("HOST:PORT")
+            ),
+            Self::RecoverWithout(nodes) => write!(
+                f,
+                "The forced recovery of {} was undone, and the other voters are no majority. Stop all members, and \
+                 begin a forced recovery of another one with `blockraft recover --data DIR`",
+                listed(nodes)
             ),
         }
     }

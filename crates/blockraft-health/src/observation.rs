@@ -87,10 +87,10 @@ impl Observations {
         self.members.iter().find(|member| member.node == node)
     }
 
-    /// The report of one node.
+    /// The report of one node, unless the node runs on a forced recovery that was undone.
     #[must_use]
     pub fn report(&self, node: NodeId) -> Option<&MemberReport> {
-        self.of(node)?.report.as_ref().ok()
+        self.of(node)?.report.as_ref().ok().filter(|report| !self.is_undone(report))
     }
 
     /// The report that is furthest ahead: of nodes that know a leader, the highest term, then the highest commit index.
@@ -132,7 +132,22 @@ impl Observations {
         copy
     }
 
+    /// Whether the report comes from the cluster of a forced recovery that a member has undone. Such a cluster has the
+    /// recovered node and a later term, but not that member.
+    pub(crate) fn is_undone(&self, report: &MemberReport) -> bool {
+        let Some(group) = report.group() else { return false };
+        self.all_reports().any(|other| {
+            !is_member(group, other.status.node)
+                && other.group().is_some_and(|own| own.term < group.term)
+                && other.undone_recoveries().into_iter().any(|node| is_member(group, node))
+        })
+    }
+
     pub(crate) fn reports(&self) -> impl Iterator<Item = &MemberReport> + Clone {
+        self.all_reports().filter(|report| !self.is_undone(report))
+    }
+
+    pub(crate) fn all_reports(&self) -> impl Iterator<Item = &MemberReport> + Clone {
         self.members.iter().filter_map(|member| member.report.as_ref().ok())
     }
 

@@ -33,6 +33,7 @@ impl Node {
         report.superseded_by = self.superseded_by();
         report.is_replaced = is_replaced.ok();
         report.set_keys(self.shared.swarm.key_mail.report().as_ref());
+        report.set_undone_recoveries(&Vec::from_iter(self.removal_fence().undone_recoveries()));
         let membership = self.memberships().borrow().membership.clone();
         let peer = |node| {
             PeerReport::new(node, membership.addresses.get(&node).map(String::as_str), self.connect_failure(node))

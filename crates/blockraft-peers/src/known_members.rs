@@ -69,7 +69,8 @@ impl KnownMembers {
             if let Some((by, _)) = latest.keys().copied().find(|(_, why)| *why == IdentityRefusal::Superseded) {
                 return Disowned::Superseded { by };
             }
-            let removed_by = removal_reporters(&latest);
+            let undone = self.fence.get().map(|fence| fence.undone_recoveries()).unwrap_or_default();
+            let removed_by = &removal_reporters(&latest) - &undone;
             let is_led = roles.borrow_and_update().leader.is_some();
             let verdict = if is_led { None } else { self.judge_removal(&removed_by) };
             stranded_since = verdict.map(|_| stranded_since.unwrap_or_else(Instant::now));

@@ -4,8 +4,8 @@
 //!
 //! # The contract
 //!
-//! 1. Call [`set_addresses`], [`RemovalFence::restore`] and [`RollbackGuard::ask_all`] before the driver starts, and give
-//!    the driver a [`GuardedOutbox`].
+//! 1. Call [`set_addresses`], [`RemovalFence::restore`], [`RemovalFence::restore_undone`] and [`RollbackGuard::ask_all`]
+//!    before the driver starts, and give the driver a [`GuardedOutbox`].
 //! 2. Pass everything from the transport's control lane to [`Requests::take`], and perform the returned [`Work`].
 //! 3. Run [`keep_addresses`], [`report_condition`] and [`RemovalFence::maintain`] alongside the driver, and
 //!    [`log_outages`] or your own loop around [`Outages`].
@@ -19,6 +19,7 @@ pub mod founding;
 pub mod guarded;
 pub mod heard_starts;
 pub mod known_members;
+pub mod undone_file;
 pub mod witness_file;
 
 mod addresses;

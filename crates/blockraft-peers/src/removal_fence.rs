@@ -3,16 +3,19 @@
 //! After a forced recovery, the removed members may return as a majority, and only the survivor's refusals tell them
 //! that they are superseded. A fenced node exchanges no consensus messages, so it counts towards no quorum, and it
 //! acknowledges nothing. The survivor's silence proves nothing, so the fence is [stored](crate::fence_file), and a running
-//! node never lifts it. To undo a mistaken recovery, the operator has the file deleted before a start.
+//! node never lifts it. To undo a mistaken recovery, the operator has the file deleted before a start, and the
+//! reporter is [recorded](crate::undone_file).
 //!
 //! A healthy cluster makes no false report, however far the reporter lags: a node reports only committed removals, and a
-//! new id is higher than all removed ones. Three kinds of reports are ignored, because they may come from a recovery
+//! new id is higher than all removed ones. Four kinds of reports are ignored, because they may come from a recovery
 //! that doesn't concern this node:
 //!
 //! - A report from another address than the voter's. A recovered node doesn't dial the removed ones, so an operator can
 //!   rehearse a forced recovery on a copy of a volume, and serve the copy at another address.
 //! - A report from a node that is no voter, such as a former member whose old disk was recovered.
 //! - A report to a new member whose log hasn't reached its own addition. The voters that it knows may have left long ago.
+//! - A report from a voter whose recovery the operator has undone, until that voter accepts a connection again. It then runs
+//!   on a disk without the recovery, and a later recovery of it is a new one.
 //!
 //! If at least half of the voters that the node knows report the removal, `blockraft serve` exits with code 6. If fewer do,
 //! and for 15 seconds the node reaches no majority among the others, it exits with code 1. It never exits before the fence is stored.
@@ -33,7 +36,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 use tracing::warn;
 
-use crate::fence_file;
+use crate::{fence_file, undone_file};
 
 /// Whether this node is superseded, according to the other voters.
 #[derive(Debug)]
@@ -45,6 +48,7 @@ pub struct RemovalFence {
     superseded_by: watch::Sender<Option<NodeId>>,
     /// The writer of the file, until it has succeeded.
     unwritten: Mutex<Option<Unwritten>>,
+    undone_writer: Mutex<Option<UndoneWriter>>,
 }
 
 #[derive(Debug)]
@@ -52,6 +56,8 @@ struct State {
     in_force: Membership,
     /// When this node last refused each removed peer.
     refusals: BTreeMap<NodeId, Instant>,
+    /// The voters whose forced recovery the operator has undone.
+    undone: BTreeSet<NodeId>,
 }
 
 struct Unwritten {
@@ -67,14 +73,23 @@ impl fmt::Debug for Unwritten {
     }
 }
 
+struct UndoneWriter(Box<WriteFile>);
+
+impl fmt::Debug for UndoneWriter {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("UndoneWriter")
+    }
+}
+
 impl RemovalFence {
     pub(crate) fn new(own: NodeId, in_force: Membership, transport: &Arc<dyn Transport>) -> Self {
         Self {
             own,
             transport: Arc::downgrade(transport),
-            state: Mutex::new(State { in_force, refusals: BTreeMap::new() }),
+            state: Mutex::new(State { in_force, refusals: BTreeMap::new(), undone: BTreeSet::new() }),
             superseded_by: watch::Sender::new(None),
             unwritten: Mutex::default(),
+            undone_writer: Mutex::default(),
         }
     }
 
@@ -91,11 +106,25 @@ impl RemovalFence {
         }
     }
 
+    /// Ignores the reports of the [`stored`](undone_file::decode) voters. Call this when you call [`restore`](Self::restore).
+    ///
+    /// `write` replaces their file durably.
+    pub fn restore_undone(&self, stored: BTreeSet<NodeId>, write: impl Fn(&[u8]) -> io::Result<()> + Send + 'static) {
+        self.state.lock().undone = stored;
+        *self.undone_writer.lock() = Some(UndoneWriter(Box::new(write)));
+    }
+
+    /// The voters whose reports are ignored, because the operator has undone their forced recovery.
+    #[must_use]
+    pub fn undone_recoveries(&self) -> BTreeSet<NodeId> {
+        self.state.lock().undone.clone()
+    }
+
     /// Records that `by`, dialled at its configured address, has refused this node as removed.
     pub fn report(&self, by: NodeId) {
         let counts = {
-            let in_force = &self.state.lock().in_force;
-            in_force.is_voter(by) && self.own < in_force.next_id()
+            let state = self.state.lock();
+            state.in_force.is_voter(by) && self.own < state.in_force.next_id() && !state.undone.contains(&by)
         };
         let is_new = counts && self.raise(by);
         self.store();
@@ -134,6 +163,13 @@ impl RemovalFence {
             }
             pending::<()>().await;
         });
+        let mut returns = pin!(async {
+            while self.has_undone_member() {
+                sleep(RETRY_INTERVAL).await;
+                self.forget_returned_voters();
+            }
+            pending::<()>().await;
+        });
         loop {
             let in_force = memberships.borrow_and_update().membership.clone();
             self.state.lock().in_force = in_force;
@@ -143,7 +179,24 @@ impl RemovalFence {
                     return;
                 },
                 () = &mut retries => {}
+                () = &mut returns => {}
             }
+        }
+    }
+
+    fn has_undone_member(&self) -> bool {
+        let state = self.state.lock();
+        state.undone.iter().any(|node| !state.in_force.is_removed(*node))
+    }
+
+    /// A recovered node refuses this one, so a voter that is connected runs on a disk without the recovery.
+    fn forget_returned_voters(&self) {
+        let undone = self.undone_recoveries();
+        let left = &undone - &self.reachable();
+        if left != undone {
+            let bytes = undone_file::encode(&left);
+            self.state.lock().undone = left;
+            let _repeated_after_the_next_start = self.undone_writer.lock().as_ref().map(|file| (file.0)(&bytes));
         }
     }
 

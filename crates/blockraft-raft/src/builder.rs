@@ -137,7 +137,8 @@ impl<A: App> Builder<A> {
     ///
     /// Use this option only if that recovery was a mistake, and stop `by` first. **Commands that the recovered group has
     /// acknowledged are lost**, and if it still runs, there are two groups. The option does nothing unless the stored fence
-    /// names `by`. Remove it after this start, or it also undoes a later recovery of the same member.
+    /// names `by`. The fence stays lifted even if `by` starts on its recovered storage again. Remove the option after this
+    /// start, or it also undoes a later recovery of the same member.
     #[doc(alias = "unfence")]
     pub const fn lift_fence(mut self, by: NodeId) -> Self {
         self.origin.lifts_fence_of = Some(by);

@@ -119,8 +119,8 @@ pub mod request_ids {}
 /// never gets.**
 ///
 /// If the recovery was a mistake, stop the survivor, and restart each fenced member once with `lift_fence(survivor)`. Then replace
-/// the survivor by a member with a new id. If the recovered group is lost too, `force_recovery` on a fenced member also lifts
-/// its fence.
+/// the survivor by a member with a new id, and wipe its storage: it fences these members no more, but would run as a second
+/// group. If the recovered group is lost too, `force_recovery` on a fenced member also lifts its fence.
 ///
 /// To rehearse a recovery, run a copy of a data directory at another address: it fences nobody.
 ///

@@ -46,7 +46,7 @@ use crate::running::{RETRY_PAUSE, Running};
 use crate::shared::{Phase, Shared};
 use crate::state::{Replica, State};
 use crate::storage::delays::{Work, WorkCounter};
-use crate::storage::files::{FENCED, Files, ROLLED_BACK, WITNESS, with_files};
+use crate::storage::files::{FENCED, Files, ROLLED_BACK, UNDONE, WITNESS, with_files};
 use crate::storage::identity::GROUP;
 use crate::tasks::Tasks;
 use crate::transfer::gate::{Gate, Transfers};
@@ -94,6 +94,7 @@ impl<A: App> Member<A> {
         };
         let (first, observer, fenced_by) = (genesis.clone(), Arc::clone(&self.shared.observer), opened.fenced_by);
         let store = opened.store.clone();
+        let undone = opened.undone.clone();
         let Joined { replica, log, log_state, in_force, marks } =
             self.blocking(move || opened.join(first, observer)).await??;
         if self.listed.len() == 1 && 1 < in_force.members().count() {
@@ -104,10 +105,14 @@ impl<A: App> Member<A> {
         let guard = Arc::new(guard.with_parts_since(PARTS_SINCE).with_omitted_bodies_since(OMITTED_BODIES_SINCE));
         self.known.judge_starts_by(guard.starts());
         // Weak, because the fence outlives this task, and the files hold the directory's lock.
-        let files = Arc::downgrade(&self.files);
-        guard.removal_fence().restore(fenced_by, move |bytes| {
-            files.upgrade().ok_or_else(|| io::Error::other("the member has stopped"))?.replace(FENCED, bytes)
-        });
+        let writer = |name: &'static str| {
+            let files = Arc::downgrade(&self.files);
+            move |bytes: &[u8]| {
+                files.upgrade().ok_or_else(|| io::Error::other("the member has stopped"))?.replace(name, bytes)
+            }
+        };
+        guard.removal_fence().restore(fenced_by, writer(FENCED));
+        guard.removal_fence().restore_undone(undone, writer(UNDONE));
         self.known.report_removals_to(guard.removal_fence());
         let state = Arc::new(State::new(self.files.blocks(), store));
         let reason = self.take_part(replica, &state, log.clone(), guard, genesis).await;

@@ -8,9 +8,9 @@ use std::sync::Arc;
 use blockraft_driver::high_water::HighWaterMarks;
 use blockraft_driver::{LogThread, TimedLog, reconcile};
 use blockraft_log::{LogState, LogStore};
-use blockraft_peers::fence_file;
 use blockraft_peers::known_members::membership_at_start;
 use blockraft_peers::witness_file::marks_of;
+use blockraft_peers::{fence_file, undone_file};
 use blockraft_types::{Membership, NodeId, Position};
 use tracing::{info, warn};
 
@@ -25,7 +25,7 @@ use crate::observer::Observer;
 use crate::schema::Schema;
 use crate::state::Replica;
 use crate::storage::checked_file::unreadable;
-use crate::storage::files::{FENCED, FROM_BACKUP, Files, RESTORING, SNAPSHOT, WITNESS, if_found};
+use crate::storage::files::{FENCED, FROM_BACKUP, Files, RESTORING, SNAPSHOT, UNDONE, WITNESS, if_found};
 use crate::storage::identity::{GROUP, Identity};
 use crate::{backup, recovery, versions};
 
@@ -55,6 +55,8 @@ pub(crate) struct Opened<A> {
     pub(crate) membership: Membership,
     /// The member that the stored fence names.
     pub(crate) fenced_by: Option<NodeId>,
+    /// The members whose fences were lifted.
+    pub(crate) undone: BTreeSet<NodeId>,
     pub(crate) identity: Identity,
     pub(crate) files: Arc<dyn Files>,
 }
@@ -96,6 +98,7 @@ impl<A: App> Opened<A> {
             limits,
             membership: Membership::default(),
             fenced_by: None,
+            undone: BTreeSet::new(),
             files,
         };
         opened.load()?;
@@ -190,9 +193,11 @@ impl<A: App> Opened<A> {
         // Both options name the reporter, so one that stays in a program doesn't lift a later fence of another member.
         let is_lost = |by: &NodeId| origin.lost.as_ref().is_some_and(|lost| lost.contains(by));
         if let Some(by) = self.fenced_by.take_if(|by| origin.lifts_fence_of == Some(*by) || is_lost(by)) {
-            files.remove(FENCED).map_err(self.unwritable())?;
+            let undone = undone_file::add(files.read(UNDONE), by).map_err(|error| unreadable(files, error))?;
+            files.replace(UNDONE, &undone).and_then(|()| files.remove(FENCED)).map_err(self.unwritable())?;
             info!(node = node.0, peer = by.0, "removal_fence_lifted");
         }
+        self.undone = undone_file::decode(files.read(UNDONE)).map_err(|error| unreadable(files, error))?;
         self.membership = membership_at_start(node, (applied.membership_index, applied.membership), self.log_state()?);
         Ok(())
     }

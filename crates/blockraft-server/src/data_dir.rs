@@ -15,6 +15,8 @@
 //!   lost-keys       the keys that the node refuses, as its catalog last listed them; mostly there is no such file
 //!   rolled-back     why the directory isn't served any more, if others know more of its past than it holds
 //!   fenced          the voter that reported this node as removed; the node acknowledges nothing while the file exists
+//!   undone-recoveries  the voters whose fences the operator has lifted, and whose reports are ignored
+//!   rehearsal       marks a copy that only reads the bucket, has no swarm and connects to no member
 //!   custom-parts    the stores that an embedding program has replaced, each with a folder such as log.custom/
 //!   newcomer        the incarnation that a member drew on an empty volume, until the member votes
 //!   LOCK            held while a process serves the directory

@@ -261,8 +261,8 @@ pub fn fenced_by(path: &Path) -> Result<Option<NodeId>, anyhow::Error> {
 /// Lets a stopped node take part again after a mistaken forced recovery of another node has
 /// [fenced](blockraft_node::Node::superseded_by) it. Returns whether the node was fenced.
 ///
-/// Stop the recovered node first. **The writes that it has acknowledged are lost**, and if it still runs, there are two
-/// clusters.
+/// Stop the recovered node first, and wipe its disk. **The writes that it has acknowledged are lost.** It can't fence this
+/// node again, so if it runs, there are two clusters.
 ///
 /// # Errors
 ///

@@ -1,10 +1,11 @@
-//! The file `fenced` of a data directory.
+//! The files `fenced` and `undone-recoveries` of a data directory.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
 
 use anyhow::Context;
-use blockraft_peers::{RemovalFence, fence_file};
+use blockraft_peers::{RemovalFence, fence_file, undone_file};
 use blockraft_types::NodeId;
 
 use crate::data_dir::DataDir;
@@ -15,25 +16,35 @@ pub(crate) struct StoredFence {
     /// The voter that reported the node as removed.
     pub(crate) by: Option<NodeId>,
     path: PathBuf,
+    undone: BTreeSet<NodeId>,
 }
 
 impl StoredFence {
     pub(crate) fn read(directory: &DataDir) -> Result<Self, anyhow::Error> {
         let path = directory.path().join(fence_file::NAME);
         let by = fence_file::decode(fs::read(&path)).with_context(|| format!("reading {}", path.display()))?;
-        Ok(Self { by, path })
+        let other = path.with_file_name(undone_file::NAME);
+        let undone = undone_file::decode(fs::read(&other)).with_context(|| format!("reading {}", other.display()))?;
+        Ok(Self { by, path, undone })
     }
 
     /// Raises the fence of a starting node if it is stored, and otherwise lets the node store it.
     pub(crate) fn restore(&self, fence: &RemovalFence) {
         let path = self.path.clone();
         fence.restore(self.by, move |bytes| durable_file::replace(&path, bytes));
+        let path = self.path.with_file_name(undone_file::NAME);
+        fence.restore_undone(self.undone.clone(), move |bytes| durable_file::replace(&path, bytes));
     }
 }
 
-/// Deletes the file, even a damaged one, and returns whether it existed.
+/// Records the recovery behind the fence as undone, and deletes the fence, even a damaged one. Returns whether it existed.
 pub(crate) fn lift(directory: &DataDir) -> Result<bool, anyhow::Error> {
     let path = directory.path().join(fence_file::NAME);
+    if let Ok(Some(by)) = fence_file::decode(fs::read(&path)) {
+        let path = path.with_file_name(undone_file::NAME);
+        let recorded = undone_file::add(fs::read(&path), by).and_then(|bytes| durable_file::replace(&path, &bytes));
+        recorded.with_context(|| format!("writing {}", path.display()))?;
+    }
     let lifted = path.try_exists().and_then(|existed| durable_file::remove(&path).map(|()| existed));
     lifted.with_context(|| format!("deleting {}", path.display()))
 }

@@ -263,3 +263,33 @@ fn optional_sentences_of_a_step_appear_only_where_they_apply() {
         stop_removed(Some(NodeId(1))).to_string().contains("`. If a forced recovery on node 1 was a mistake, stop")
     );
 }
+
+#[test]
+fn an_undone_recovery_is_never_started_or_preferred() {
+    let first = NodeId(1);
+    let undo = |it: &mut Observations| {
+        recover(it, false);
+        report(it, 2).set_undone_recoveries(&[first]);
+    };
+    let step = |fault: Fault| {
+        let verdict = verdict(&[Voter; 3], |it| {
+            undo(it);
+            fault(it);
+        });
+        verdict.step().cloned()
+    };
+    let replace = Some(NextStep::ReplaceDisk { node: first, address: Some("db-1:4001".to_owned()) });
+    assert_eq!(step(|_| {}), replace);
+    assert_eq!(step(|it| hide(it, 1, NoReport::Unreachable(None))), replace);
+    // The usual step would offer a restart with the old volume.
+    assert_eq!(step(|it| hide(it, 1, NoReport::NotAdmitted)), replace);
+    let fenced: Fault = |it| report(it, 3).superseded_by = Some(NodeId(1));
+    assert_eq!(step(fenced), Some(NextStep::LiftFences { nodes: nodes([3]), by: first }));
+    let replaced: Fault = |it| {
+        for node in [2, 3] {
+            group(it, node).members.remove(0);
+            report(it, node).peers.remove(0);
+        }
+    };
+    assert_eq!(step(replaced), Some(StopRemoved { nodes: nodes([1]), by: None }));
+}

@@ -103,3 +103,36 @@ async fn a_failed_write_is_repeated_without_another_report_until_it_succeeds() {
     sleep(Duration::from_secs(60)).await;
     assert_eq!((*attempts.lock(), fence.is_only_in_memory()), (5, false));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_voter_whose_recovery_was_undone_fences_again_only_after_it_has_connected() {
+    let network = Network::new();
+    let endpoint = |node, other| -> Arc<dyn Transport> {
+        let endpoint = network.endpoint(Peer { node: NodeId(node), incarnation: INCARNATION, boot: BootNonce(node) });
+        endpoint.set_peer(NodeId(other), Some(network.address()));
+        Arc::new(endpoint)
+    };
+    let transport = endpoint(3, 1);
+    let membership = Membership::of_voters([1, 2, 3].map(|id| (NodeId(id), INCARNATION)));
+    let fence = Arc::new(RemovalFence::new(NodeId(3), membership.clone(), &transport));
+    let writes = Arc::new(Mutex::new(Vec::new()));
+    let written = Arc::clone(&writes);
+    fence.restore_undone([NodeId(1)].into(), move |bytes| {
+        written.lock().push(bytes.to_vec());
+        Ok(())
+    });
+    let driver = watch::Sender::new(InForce { membership, index: LogIndex(1), standing: Standing::Committed });
+    let maintained = Arc::clone(&fence);
+    let memberships = driver.subscribe();
+    tokio::spawn(async move { maintained.maintain(memberships).await });
+
+    sleep(Duration::from_secs(60)).await;
+    fence.report(NodeId(1));
+    assert!(!fence.is_up() && writes.lock().is_empty());
+
+    let _returned = endpoint(1, 3);
+    sleep(Duration::from_secs(60)).await;
+    assert_eq!(*writes.lock(), [b""]);
+    fence.report(NodeId(1));
+    assert!(fence.is_up());
+}

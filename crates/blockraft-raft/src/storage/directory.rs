@@ -10,7 +10,7 @@ use tokio::sync::oneshot;
 
 use crate::schema::TYPES;
 use crate::schema::items::SNAPSHOT_TYPES;
-use crate::storage::files::{FENCED, FROM_BACKUP, Files, RESTORING, ROLLED_BACK, SNAPSHOT, TEMPORARY, WITNESS};
+use crate::storage::files::{FENCED, FROM_BACKUP, Files, RESTORING, ROLLED_BACK, SNAPSHOT, TEMPORARY, UNDONE, WITNESS};
 #[cfg(unix)]
 use crate::storage::volume;
 
@@ -90,7 +90,7 @@ impl Files for Directory {
     }
 }
 
-const OWN_NAMES: [&str; 15] = [
+const OWN_NAMES: [&str; 16] = [
     "snapshot-replaced",
     "store-record",
     "committed",
@@ -105,6 +105,7 @@ const OWN_NAMES: [&str; 15] = [
     SNAPSHOT,
     SNAPSHOT_TYPES,
     TYPES,
+    UNDONE,
     WITNESS,
 ];
 

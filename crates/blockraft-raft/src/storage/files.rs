@@ -101,6 +101,9 @@ pub(crate) const FROM_BACKUP: &str = "from-backup";
 /// Keeps this member fenced over restarts.
 pub(crate) const FENCED: &str = blockraft_peers::fence_file::NAME;
 
+/// Keeps a lifted fence down.
+pub(crate) const UNDONE: &str = blockraft_peers::undone_file::NAME;
+
 /// The high-water marks of the peers.
 pub(crate) const WITNESS: &str = "witness";
 

@@ -189,6 +189,29 @@ async fn an_old_majority_acknowledges_nothing_until_its_fences_are_lifted() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_lifted_fence_stays_lifted_while_the_recovered_member_runs() {
+    let mut group = split().await;
+    for id in [2, 3] {
+        group.network.reconnect(NodeId(1), NodeId(id));
+        until(|| group[id].superseded_by().is_some()).await;
+    }
+    for id in [2, 3] {
+        group.crash(id).await;
+        group.start_with(id, |builder| builder.lift_fence(NodeId(1))).await.unwrap();
+    }
+    group.crash(2).await;
+    group.start(2).await.unwrap();
+    // Without a quorum, a member that heeds the report would stop.
+    group.crash(3).await;
+    pass(60_000).await;
+    group.start(3).await.unwrap();
+    assert_eq!([2, 3].map(|id| group[id].superseded_by()), [None; 2]);
+    group.crash(1).await;
+    group.write(2, 1).await;
+    group.check().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_fenced_member_can_be_the_next_survivor() {
     let mut group = split().await;
     group.write(2, 1).await;

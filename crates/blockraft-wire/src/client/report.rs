@@ -1,7 +1,7 @@
 //! Everything that a member tells for the cluster's health verdict.
 //!
 //! The order of the fields is part of the wire format. Newer fields follow each other in `extension`, and a release
-//! skips those that it doesn't know. The first is an optional `KeyReport`.
+//! skips those that it doesn't know. The first is an optional `KeyReport`, and the second lists the undone recoveries.
 
 use blockraft_frames::bounded;
 use blockraft_types::NodeId;
@@ -88,6 +88,22 @@ impl MemberReport {
         let bytes = postcard::to_extend(&keys, Vec::new()).ok();
         self.extension = bytes.filter(|bytes| bytes.len() <= EXTENSION_BYTES_MAX).unwrap_or_default();
     }
+
+    /// The voters whose forced recovery the operator has undone at this member.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn undone_recoveries(&self) -> Vec<NodeId> {
+        postcard::from_bytes(&self.extension).map(|(_, nodes): (Option<KeyReport>, _)| nodes).unwrap_or_default()
+    }
+
+    /// Sets what [`undone_recoveries`](Self::undone_recoveries) returns. Call it after [`set_keys`](Self::set_keys).
+    #[doc(hidden)]
+    pub fn set_undone_recoveries(&mut self, nodes: &[NodeId]) {
+        let encode = |keys: Option<KeyReport>| {
+            postcard::to_extend(&(keys, nodes), Vec::new()).ok().filter(|bytes| bytes.len() <= EXTENSION_BYTES_MAX)
+        };
+        self.extension = encode(self.keys()).or_else(|| encode(None)).unwrap_or_default();
+    }
 }
 
 impl PeerReport {
@@ -159,6 +175,16 @@ mod tests {
             report.extension.push(9);
             assert_eq!(report.keys(), Some(keys));
         }
+    }
+
+    #[test]
+    fn undone_recoveries_have_golden_bytes_and_follow_the_keys() {
+        let mut report = sample();
+        report.set_keys(Some(&KeyReport::NoSwarm));
+        assert!(report.undone_recoveries().is_empty());
+        report.set_undone_recoveries(&[NodeId(7)]);
+        assert_eq!(report.extension, [1, 0, 1, 7]);
+        assert_eq!((report.keys(), report.undone_recoveries()), (Some(KeyReport::NoSwarm), vec![NodeId(7)]));
     }
 
     #[test]

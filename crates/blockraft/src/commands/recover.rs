@@ -260,7 +260,10 @@ fn lift_fences(directories: &[PathBuf], output: &mut Output) -> Result<Exit, Fai
             || json!({ "outcome": outcome, "data_dir": path.display().to_string() }),
         )?;
     }
-    output.remark("next: keep the recovered node stopped, start the others, and replace the recovered node's disk");
+    output.remark(
+        "next: wipe the recovered node's disk, on which it would run as a second cluster. Then start the others, and \
+         replace that member",
+    );
     Ok(Exit::Done)
 }
 
@@ -334,7 +337,8 @@ Consequences:
 - Restart running clients, which may be waiting for lost log entries.
 
 To undo a mistaken recovery, and lose the writes made since:
-  1. Stop the recovered node, and never start it on that disk again.
+  1. Stop the recovered node, and wipe its disk. It cannot fence the others
+     again, so on that disk it would run as a second cluster.
   2. Stop each of the other nodes, lift its fence, and start it again:
        blockraft recover --data node-2 --lift-fence
   3. Replace the recovered node (see `blockraft members --help`).

@@ -283,4 +283,19 @@ fn a_recovered_node_fences_the_old_majority_only_from_its_configured_address() {
     }
     let put = trio.run_with(&["put", "--node", "2", "--timeout", "60"], b"after the undo");
     assert_eq!(put.code, 0, "{}", put.stderr);
+
+    // A reboot starts the recovered node on its old disk.
+    let advises_wiping = |trio: &Trio| {
+        let status = trio.run(&["status"]);
+        format!("{}{}", status.text(), status.stderr).contains("recovery of node 1 was undone, so never run it")
+    };
+    trio.wait_until("the advice for the stopped node", advises_wiping);
+    trio.serve(1);
+    for node in [2, 3] {
+        trio.line_with(node, "refused_by_peer_as_removed");
+    }
+    trio.wait_until("the advice for the running node", advises_wiping);
+    let put = trio.run_with(&["put", "--node", "2", "--timeout", "60"], b"after the reboot");
+    assert_eq!(put.code, 0, "{}", put.stderr);
+    assert!([2, 3].iter().all(|node| !trio.traces(*node).contains("fenced_as_removed")));
 }
