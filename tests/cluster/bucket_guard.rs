@@ -35,7 +35,8 @@ async fn until_reported(node: &Node, text: &str) {
 pub(crate) async fn delete_named_objects(cluster: &Cluster, node: &Node) {
     for trouble in node.bucket_status().members.into_iter().filter_map(|member| member.trouble) {
         assert!(!trouble.contains('…'), "shortened: {trouble}");
-        for pattern in trouble.split([' ', ',']).filter(|word| word.contains('/')) {
+        let Some((_, patterns)) = trouble.rsplit_once("delete ") else { continue };
+        for pattern in patterns.split([' ', ',']).filter(|word| word.contains('/')) {
             let (start, end) = pattern.split_once('*').unwrap_or((pattern, ""));
             for key in cluster.bucket.objects_in(start).into_keys().filter(|key| key.ends_with(end)) {
                 cluster.bucket.objects.delete(&key).await.expect("the delete succeeds");

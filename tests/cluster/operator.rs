@@ -11,7 +11,7 @@ use blockraft_node::{BucketOperation, Consistency, Node};
 use blockraft_tests::bucket::{Fault, block, put_all};
 use blockraft_tests::{Cluster, PATIENCE, Trouble, settle, virtual_time};
 use blockraft_types::NodeId;
-use tokio::time::{sleep, timeout};
+use tokio::time::{MissedTickBehavior, interval, timeout};
 
 use crate::bucket::cold;
 use crate::bucket_guard::delete_named_objects;
@@ -183,16 +183,18 @@ impl Operator {
     /// A client writes before each step.
     async fn follow_advice(mut self) -> Result<(), String> {
         let mut followed = Vec::new();
+        let mut polls = interval(STEP_PAUSE);
+        polls.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut result = Err("the advice leads nowhere");
         for number in 101..101 + STEPS_MAX {
-            sleep(STEP_PAUSE).await;
+            polls.tick().await;
             let writer = self.kept().next().cloned();
             if let Some(node) = writer
                 && matches!(timeout(STEP_PAUSE, node.put(block(number))).await, Ok(Ok(_)))
             {
                 self.acknowledged.push(number);
             }
-            sleep(STEP_PAUSE).await;
+            polls.tick().await;
             let verdict = self.verdict().await;
             let Some(step) = verdict.step().cloned() else {
                 assert_eq!(verdict.state, State::Healthy);

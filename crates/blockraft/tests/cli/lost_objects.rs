@@ -166,14 +166,14 @@ fn a_rehearsal_changes_nothing_in_the_bucket_and_has_no_swarm() {
         objects(Path::new(&prefix)).into_iter().map(|path| (path.clone(), fs::read(path).unwrap())).collect()
     };
     // The second copy is the control.
-    for (copy, options) in [("rehearsed", &["--rehearsal"][..]), ("recovered", &[])] {
+    for (copy, options) in [("rehearsed", &["--rehearsal"][..]), ("recovered", &[][..])] {
         let is_real = options.is_empty();
         let copying = format!(
             "cp -a blockraft-data/node-1 {copy} && echo 'swarm_listen = \"127.0.0.1:0\"' >> {copy}/blockraft.toml"
         );
         assert!(shell(node.folder()).args(["-c", &copying]).status().unwrap().success());
         let before = contents();
-        node.done(&[&["recover", "--data", copy, "--from-snapshot", "--accept-data-loss"], options].concat());
+        node.done(&[&["recover", "--data", copy, "--from-snapshot", "--accept-data-loss"][..], options].concat());
         node.start_again_with(&["--data", copy]);
         node.put(copy.as_bytes());
         let key = node.run(&["key", "gen", "site"]);
