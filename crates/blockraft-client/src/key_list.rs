@@ -26,7 +26,7 @@ pub struct KeyList {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ClusterKey {
-    /// The name; `None` for a published key that no asked member holds.
+    /// The name; `None` for a key that no asked member holds.
     pub name: Option<String>,
     /// The IPNS name, in base 36.
     pub id: String,

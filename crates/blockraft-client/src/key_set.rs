@@ -308,13 +308,22 @@ impl KeySet {
 
     /// Deletes a key from all members that hold it. The key must not be published.
     ///
+    /// To give up a key that no member has, pass its IPNS name. All members must then respond.
+    ///
     /// # Errors
     ///
     /// [`SwarmError`], if no member is known to have deleted the key.
     pub async fn remove(&self, name: &str) -> Result<KeyChange, SwarmError> {
-        let key = self.get(shared(name)?)?;
+        let lost = self.list.keys.iter().find(|key| key.name.is_none() && key.id == name);
+        let key = lost.map_or_else(|| self.get(shared(name)?), Ok)?;
         if let Some(reference) = &key.reference {
             let reason = format!("the key {name:?} publishes the reference {reference:?}: unpublish the name first");
+            return Err(SwarmError::Invalid { reason });
+        }
+        // That member would delete what may be the last copy.
+        if let Some((node, error)) = self.list.unasked.iter().find(|(_, error)| lost.is_some() && !has_no_swarm(error))
+        {
+            let reason = format!("node {node} may still have the key ({error}): start or remove that member first");
             return Err(SwarmError::Invalid { reason });
         }
         self.at_holders(key, &SwarmOperation::RemoveKey(name.to_owned())).await
@@ -335,9 +344,11 @@ impl KeySet {
         self.at_holders(key, &SwarmOperation::RenameKey { old: old.to_owned(), new: new.to_owned() }).await
     }
 
+    /// Changes a key at its holders, or a lost key at all members.
     async fn at_holders(&self, key: &ClusterKey, request: &SwarmOperation) -> Result<KeyChange, SwarmError> {
-        let change = self.at_all(key.id.clone(), &key.holders, request).await;
-        match key.holders.iter().find_map(|node| change.left.get(node)) {
+        let members = if key.holders.is_empty() { &self.list.asked } else { &key.holders };
+        let change = self.at_all(key.id.clone(), members, request).await;
+        match members.iter().find_map(|node| change.left.get(node)) {
             Some(error) if change.changed.is_empty() => Err(error.clone()),
             // A member confirms a removal or a new name only after its record is committed.
             _ => Ok(KeyChange { is_durable: self.list.is_replicated, ..change }),

@@ -55,7 +55,10 @@ pub fn can_stop_named(seen: &Observations, node: NodeId, committed: LogIndex, na
         return if is_joint { changing() } else { StopVerdict::TooFewVoters };
     }
     if let Some(keys) = first_and_count(&unreplicated_keys(seen, leader, node)) {
-        let reason = format!("only {} has the key of {keys} so far; see `blockraft key list`", names.label(node));
+        let reason = format!(
+            "only {} has the key of {keys}; another member needs a swarm to fetch it, see `blockraft key list`",
+            names.label(node)
+        );
         return StopVerdict::NotNow(vec![reason]);
     }
     let (accepts_full, accepts_lost) = (!is_needed_for_space(seen, leader, node), all_lack_the_same(seen, leader));

@@ -1,38 +1,47 @@
-//! Finds IPNS keys that no member has, or only one.
+//! Finds IPNS keys that no member has, or only one, and names that several keys have.
 
 use blockraft_types::NodeId;
-use blockraft_wire::client::{GroupStatus, KeyReport, LackingKey};
+use blockraft_wire::client::{GroupStatus, KeyReport, LackingKey, MemberReport};
 
 use crate::observation::Observations;
 
-/// The published names for which no responding member has a key.
+/// The IPNS names of the keys that no responding member has.
 pub(crate) fn keyless_names(seen: &Observations, view: &GroupStatus) -> Vec<String> {
-    lacked_by_all(seen, view, None).into_iter().filter(|key| key.is_published).map(|key| key.id).collect()
+    lacked_by_all(seen, view, None)
 }
 
-/// The keys that only `node` has, and that another member is yet to fetch.
-///
-/// If `node` is the only member with a swarm, or its release doesn't replicate keys, waiting wouldn't help.
+/// The keys that only `node` has. Empty if its release doesn't replicate keys, since waiting wouldn't help.
 pub(crate) fn unreplicated_keys(seen: &Observations, view: &GroupStatus, node: NodeId) -> Vec<String> {
-    let Some(KeyReport::Lacks(own)) = seen.report(node).and_then(|report| report.keys()) else { return Vec::new() };
-    // A full list may leave out further keys that the node lacks.
-    let has = |id: &String| own.len() < KeyReport::LACKING_MAX && own.iter().all(|lacking| lacking.id != *id);
-    lacked_by_all(seen, view, Some(node)).into_iter().map(|key| key.id).filter(has).collect()
+    let Some(KeyReport::Lacks(own)) = seen.report(node).and_then(MemberReport::keys) else { return Vec::new() };
+    lacked_by_all(seen, view, Some(node)).into_iter().filter(|id| !may_lack(&own, id)).collect()
 }
 
-/// The keys that all responding members with a swarm lack. Empty if a member doesn't tell, since it may have any key.
-fn lacked_by_all(seen: &Observations, view: &GroupStatus, except: Option<NodeId>) -> Vec<LackingKey> {
-    let mut common: Option<Vec<LackingKey>> = None;
+/// A name that several keys have. Only releases up to 0.6.0 and copied key files cause that.
+pub(crate) fn conflicting_key_name(seen: &Observations, view: &GroupStatus) -> Option<String> {
+    view.members.iter().find_map(|member| seen.report(member.node)?.key_conflict())
+}
+
+/// The keys that all responding members lack, published ones first. Empty if a member doesn't tell, since it may have
+/// any key.
+fn lacked_by_all(seen: &Observations, view: &GroupStatus, except: Option<NodeId>) -> Vec<String> {
+    let mut lists = Vec::new();
     for node in view.members.iter().map(|member| member.node).filter(|node| Some(*node) != except && seen.is_up(*node))
     {
-        match (seen.report(node).and_then(|report| report.keys()), &mut common) {
-            (Some(KeyReport::NoSwarm), _) => {}
-            (Some(KeyReport::Lacks(keys)), None) => common = Some(keys),
-            (Some(KeyReport::Lacks(keys)), Some(common)) => common.retain(|key| keys.contains(key)),
+        match seen.report(node).and_then(MemberReport::keys) {
+            Some(KeyReport::NoSwarm) => {}
+            Some(KeyReport::Lacks(keys)) => lists.push(keys),
             _ => return Vec::new(),
         }
     }
-    common.unwrap_or_default()
+    let mut keys = lists.iter().min_by_key(|list| list.len()).cloned().unwrap_or_default();
+    keys.retain(|key| lists.iter().all(|list| may_lack(list, &key.id)));
+    keys.sort_by_key(|key| !key.is_published);
+    keys.into_iter().map(|key| key.id).collect()
+}
+
+/// A full list may leave out further keys that the member lacks.
+fn may_lack(list: &[LackingKey], id: &str) -> bool {
+    KeyReport::LACKING_MAX <= list.len() || list.iter().any(|key| key.id == id)
 }
 
 /// "the IPNS name k51…", or "the IPNS name k51… and 2 more".

@@ -74,7 +74,7 @@ pub enum NextStep {
     CheckLog(NodeId),
     /// Adopt the bucket's old objects.
     AdoptBucket,
-    /// Import the keys of published IPNS names, or unpublish the names.
+    /// Import lost IPNS keys, or give them up.
     ImportKeys,
     /// Finish undoing a forced recovery, which still fences some members.
     LiftFences {
@@ -92,6 +92,8 @@ pub enum NextStep {
     },
     /// Force a recovery without these voters, whose own recovery was undone, since the others are no majority.
     RecoverWithout(Vec<NodeId>),
+    /// Rename one of the IPNS keys that have the same name.
+    RenameKey,
 }
 
 impl NextStep {
@@ -267,8 +269,13 @@ impl NextStep {
                 f.write_str("Once the old members can't return, run `blockraft bucket adopt --accept-data-loss`")
             }
             Self::ImportKeys => f.write_str(
-                "Before the name expires, run `blockraft key import --backup TARGET --encryption-key FILE`, or \
-                 `blockraft key import NAME FILE`. To give the name up, run `blockraft name unpublish --key IPNS_NAME`",
+                "Enable the swarm on a member if none has one. Then, before a published name expires, run \
+                 `blockraft key import --backup TARGET --encryption-key FILE`, or `blockraft key import NAME FILE`. \
+                 To give the key up, run `blockraft name unpublish --key IPNS_NAME` if it is published, and \
+                 `blockraft key rm IPNS_NAME`",
+            ),
+            Self::RenameKey => f.write_str(
+                "Compare the keys with `blockraft key list`, and run `blockraft key rename NAME NEW_NAME --of MEMBER`",
             ),
             Self::LiftFences { nodes, by } => write!(
                 f,

@@ -6,7 +6,7 @@ use blockraft_types::{NodeId, Role};
 use blockraft_wire::client::GroupStatus;
 
 use crate::diagnosis::{misses_packed_blocks, problems};
-use crate::keys::{first_and_count, keyless_names};
+use crate::keys::{conflicting_key_name, first_and_count, keyless_names};
 use crate::names::Names;
 use crate::next_step::NextStep;
 use crate::observation::Observations;
@@ -25,8 +25,10 @@ pub struct Verdict {
     /// What to do about the first problem, without a final full stop.
     pub next_step: Option<String>,
     step: Option<NextStep>,
-    /// The published names without a key. They aren't among the problems, because [`ProblemKind`] is exhaustive.
+    /// The IPNS names without a key. They aren't among the problems, because [`ProblemKind`] is exhaustive.
     keyless: Vec<String>,
+    /// A name that several IPNS keys have.
+    key_conflict: Option<String>,
     leader: Option<NodeId>,
     members: usize,
     names: Names,
@@ -72,17 +74,19 @@ impl Verdict {
         }
         problems.sort_by_key(|problem| problem.kind.rank());
         let keyless = view.map(|view| keyless_names(seen, view)).unwrap_or_default();
+        let key_conflict = view.and_then(|view| conflicting_key_name(seen, view));
         let state = match leader {
             None => State::NoQuorum,
-            Some(_) if problems.is_empty() && keyless.is_empty() => State::Healthy,
+            Some(_) if problems.is_empty() && keyless.is_empty() && key_conflict.is_none() => State::Healthy,
             Some(_) => State::Degraded,
         };
         let step = NextStep::after_undo(seen, &problems, leader.is_some()).or_else(|| NextStep::of(&problems, view));
         let step = match step {
             // Names expire, while an adoption can wait.
             None | Some(NextStep::AdoptBucket) if !keyless.is_empty() => Some(NextStep::ImportKeys),
+            None if key_conflict.is_some() => Some(NextStep::RenameKey),
             // Waiting for a healthy cluster would only time out.
-            Some(NextStep::AwaitHealth) if !keyless.is_empty() => Some(NextStep::CheckAgain),
+            Some(NextStep::AwaitHealth) if !keyless.is_empty() || key_conflict.is_some() => Some(NextStep::CheckAgain),
             step => step,
         };
         Self {
@@ -91,6 +95,7 @@ impl Verdict {
             next_step: step.as_ref().map(ToString::to_string),
             step,
             keyless,
+            key_conflict,
             problems,
             leader,
             members: view.map_or(0, |view| view.members.len()),
@@ -113,16 +118,17 @@ impl Verdict {
     }
 
     /// The text of everything that is wrong, with the affected node: the [`problems`](Self::problems), then IPNS names
-    /// without a key.
+    /// without a key, and a name of several keys.
     #[doc(hidden)]
     #[must_use]
     pub fn findings(&self) -> Vec<(Option<NodeId>, String)> {
         let keyless =
             first_and_count(&self.keyless).map(|names| format!("no responding member has the key of {names}"));
+        let conflict = self.key_conflict.as_ref().map(|name| format!("several IPNS keys have the name {name:?}"));
         self.problems
             .iter()
             .map(|it| (it.node, it.describe(&self.names)))
-            .chain(keyless.map(|text| (None, text)))
+            .chain(keyless.into_iter().chain(conflict).map(|text| (None, text)))
             .collect()
     }
 

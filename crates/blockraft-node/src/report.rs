@@ -20,10 +20,11 @@ impl Node {
     /// This node's report. Needs no quorum, and waits half a second at most for the disk and the bucket.
     #[doc(hidden)]
     pub async fn report(&self) -> MemberReport {
-        let (health, audit, is_replaced) = futures::join!(
+        let (health, audit, is_replaced, keys) = futures::join!(
             self.health(),
             timeout(DISK_TIMEOUT, self.catalog_audit()),
-            timeout(DISK_TIMEOUT, self.is_replaced())
+            timeout(DISK_TIMEOUT, self.is_replaced()),
+            timeout(DISK_TIMEOUT, self.key_report())
         );
         let mut report = MemberReport::new(self.wire_status());
         report.health = Some(health);
@@ -32,8 +33,10 @@ impl Node {
         report.clock = Some(since_1970().as_secs());
         report.superseded_by = self.superseded_by();
         report.is_replaced = is_replaced.ok();
-        report.set_keys(self.shared.swarm.key_mail.report().as_ref());
+        let (keys, conflict) = keys.ok().flatten().unzip();
+        report.set_keys(keys.as_ref());
         report.set_undone_recoveries(&Vec::from_iter(self.removal_fence().undone_recoveries()));
+        report.set_key_conflict(conflict.flatten().as_deref());
         let membership = self.memberships().borrow().membership.clone();
         let peer = |node| {
             PeerReport::new(node, membership.addresses.get(&node).map(String::as_str), self.connect_failure(node))

@@ -1,6 +1,7 @@
 //! IPNS: keys, records, and the names that follow references.
 
 pub(crate) mod binding;
+pub(crate) mod key_claim;
 pub(crate) mod key_format;
 pub(crate) mod key_record;
 pub(crate) mod key_view;

@@ -134,6 +134,7 @@ impl Swarm for Running {
     }
 
     async fn unpublish(&self, key: &str) -> Result<SwarmKey, SwarmError> {
+        self.publisher.replication.catch_up().await?;
         match (self.publisher.key(key).await, parse_id(key)) {
             (Ok(found), _) => self.publisher.unpublish(Some(key), found.public().to_peer_id()).await,
             (Err(_), Some(id)) => self.publisher.unpublish(None, id).await,

@@ -9,6 +9,7 @@ mod fetching;
 mod filter;
 mod gateways;
 mod key_replication;
+mod keys_random;
 mod lookups;
 mod member;
 mod messages;

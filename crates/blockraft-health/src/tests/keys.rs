@@ -22,17 +22,30 @@ fn lacks(is_published: bool) -> KeyReport {
 const HAS_ALL: KeyReport = KeyReport::Lacks(Vec::new());
 
 #[test]
-fn a_published_name_is_a_problem_only_if_no_member_can_have_its_key() {
+fn a_key_is_a_problem_only_if_no_member_can_have_it() {
     let verdict = Verdict::of(&with([lacks(true), KeyReport::NoSwarm, lacks(true)].map(Some)));
     assert_eq!((verdict.state, verdict.step()), (State::Degraded, Some(&NextStep::ImportKeys)));
     assert_eq!(verdict.summary(), "no responding member has the key of the IPNS name k51");
-    for healthy in [
-        [lacks(true), HAS_ALL, lacks(true)].map(Some),
-        [lacks(false), lacks(false), lacks(false)].map(Some),
-        [Some(lacks(true)), None, Some(lacks(true))],
-    ] {
+    assert_eq!(Verdict::of(&with([lacks(false), lacks(false), lacks(true)].map(Some))), verdict);
+    for healthy in [[lacks(true), HAS_ALL, lacks(true)].map(Some), [Some(lacks(true)), None, Some(lacks(true))]] {
         assert_eq!(Verdict::of(&with(healthy)).state, State::Healthy);
     }
+}
+
+#[test]
+fn a_full_list_hides_no_lost_key() {
+    let full = KeyReport::Lacks((0..KeyReport::LACKING_MAX).map(|id| LackingKey::new(id.to_string(), false)).collect());
+    assert!(Verdict::of(&with([full.clone(), lacks(false), full.clone()].map(Some))).summary().ends_with("k51"));
+    assert_eq!(Verdict::of(&with([full.clone(), HAS_ALL, full].map(Some))).state, State::Healthy);
+}
+
+#[test]
+fn a_name_of_several_keys_is_a_problem() {
+    let mut seen = with([HAS_ALL; 3].map(Some));
+    report(&mut seen, 2).set_key_conflict(Some("blog"));
+    let verdict = Verdict::of(&seen);
+    assert_eq!((verdict.state, verdict.step()), (State::Degraded, Some(&NextStep::RenameKey)));
+    assert_eq!(verdict.summary(), "several IPNS keys have the name \"blog\"");
 }
 
 #[test]

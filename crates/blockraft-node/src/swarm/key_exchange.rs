@@ -1,7 +1,10 @@
 //! The calls with which a swarm replicates IPNS keys.
 
+use blockraft_catalog::{Label, Reserved};
+use blockraft_member::consistency::Consistency;
 use blockraft_types::NodeId;
-use blockraft_wire::client::KeyReport;
+use blockraft_wire::client::{KeyReport, LackingKey};
+use multibase::Base;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
@@ -42,9 +45,43 @@ impl Node {
         timeout(RESPONSE_TIMEOUT, response).await.ok()?.ok()
     }
 
-    /// Sets what this node's health reports say about its keys.
+    /// Sets what this node's health reports say about its keys. `conflict` is a name that several keys have.
     #[doc(hidden)]
-    pub fn report_keys(&self, report: KeyReport) {
-        self.shared.swarm.key_mail.set_report(report);
+    pub fn report_keys(&self, report: KeyReport, conflict: Option<String>) {
+        self.shared.swarm.key_mail.set_report(report, conflict);
+    }
+
+    /// The swarm's last report. Without a swarm, the node lacks every key that has a live record.
+    pub(crate) async fn key_report(&self) -> Option<(KeyReport, Option<String>)> {
+        if self.shared.swarm.key_mail.running_server().is_some() {
+            return self.shared.swarm.key_mail.report();
+        }
+        let (mut lacking, mut after) = (Vec::new(), None);
+        loop {
+            let page = self.references(Reserved::KEYS.to_owned(), after, PAGE, Consistency::Local).await.ok()?.value;
+            for (label, reference) in page.references {
+                // The layout of `KeyRecord` in `blockraft-swarm`: the key's name, and whether it is deleted.
+                let is_live = matches!(reference.target.record::<(String, bool)>(), Ok((_, false)));
+                if !is_live || lacking.len() == KeyReport::LACKING_MAX {
+                    continue;
+                }
+                let peer_id = label.as_str().strip_prefix(Reserved::KEYS)?;
+                let binding = Label::new(format!("{}{peer_id}", Reserved::IpnsName.prefix())).ok()?;
+                let is_published = self.reference(binding, Consistency::Local).await.ok()?.value.is_some();
+                lacking.extend(ipns_name(peer_id).map(|id| LackingKey::new(id, is_published)));
+            }
+            after = page.next;
+            if after.is_none() {
+                return Some((if lacking.is_empty() { KeyReport::NoSwarm } else { KeyReport::Lacks(lacking) }, None));
+            }
+        }
     }
 }
+
+/// Converts a peer id to a CID of version 1 with the codec `libp2p-key`, in base 36.
+fn ipns_name(peer_id: &str) -> Option<String> {
+    let multihash = Base::Base58Btc.decode(peer_id).ok()?;
+    Some(multibase::encode(Base::Base36Lower, [&[1, 0x72][..], &multihash].concat()))
+}
+
+const PAGE: usize = 1_000;

@@ -23,7 +23,8 @@ pub(crate) struct KeyMail {
     server: Mutex<Option<mpsc::Sender<(KeyCaller, KeyRequest)>>>,
     /// The open requests of this node, by peer and number.
     waiting: Mutex<BTreeMap<(NodeId, u64), oneshot::Sender<KeyResponse>>>,
-    report: Mutex<Option<KeyReport>>,
+    /// The swarm's last report, and a name that several keys have.
+    report: Mutex<Option<(KeyReport, Option<String>)>>,
 }
 
 /// A request to another member. Keys are given by their peer ids, in binary form.
@@ -92,15 +93,15 @@ impl KeyMail {
     }
 
     /// `None` until a new swarm has read its key files.
-    pub(crate) fn report(&self) -> Option<KeyReport> {
-        if self.running_server().is_some() { self.report.lock().clone() } else { Some(KeyReport::NoSwarm) }
+    pub(super) fn report(&self) -> Option<(KeyReport, Option<String>)> {
+        self.report.lock().clone()
     }
 
-    pub(super) fn set_report(&self, report: KeyReport) {
-        *self.report.lock() = Some(report);
+    pub(super) fn set_report(&self, report: KeyReport, conflict: Option<String>) {
+        *self.report.lock() = Some((report, conflict));
     }
 
-    fn running_server(&self) -> Option<mpsc::Sender<(KeyCaller, KeyRequest)>> {
+    pub(super) fn running_server(&self) -> Option<mpsc::Sender<(KeyCaller, KeyRequest)>> {
         self.server.lock().clone().filter(|server| !server.is_closed())
     }
 }

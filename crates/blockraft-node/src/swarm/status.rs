@@ -48,7 +48,7 @@ pub struct SwarmPeer {
     pub is_inbound: bool,
 }
 
-/// An IPNS key that this node holds, or that a reference is published under.
+/// An IPNS key that this node holds, or should hold.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct SwarmKey {

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::names::binding::references_by_id;
 
-/// The order of the fields is part of the format.
+/// The order of the fields is part of the format. `swarm/key_exchange.rs` in `blockraft-node` reads it too.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct KeyRecord {
     /// The key's name, or its last name before the deletion.
@@ -39,8 +39,7 @@ impl KeyRecord {
     }
 
     pub(crate) async fn read(node: &Node, id: PeerId, consistency: Consistency) -> Result<Option<Self>, SwarmError> {
-        let found = node.reference(label(id), consistency).await.map_err(|error| Failed.from_error(&error))?;
-        Ok(found.value.and_then(|reference| reference.target.record().ok()))
+        Ok(Stored::read(node, id, consistency).await?.map(|stored| stored.record))
     }
 
     pub(crate) async fn all(node: &Node, consistency: Consistency) -> Result<BTreeMap<PeerId, Stored>, SwarmError> {
@@ -78,6 +77,11 @@ impl KeyRecord {
 }
 
 impl Stored {
+    pub(crate) async fn read(node: &Node, id: PeerId, consistency: Consistency) -> Result<Option<Self>, SwarmError> {
+        let found = node.reference(label(id), consistency).await.map_err(|error| Failed.from_error(&error))?;
+        Ok(found.value.as_ref().and_then(Self::of))
+    }
+
     fn of(reference: &Reference) -> Option<Self> {
         let previous = reference.history.first().and_then(|(target, _)| target.record().ok());
         Some(Self { record: reference.target.record().ok()?, previous, index: reference.set.index.0 })

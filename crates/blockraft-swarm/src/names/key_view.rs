@@ -48,7 +48,11 @@ impl KeyView {
     ///
     /// The key `self` needs one only once it is published, and gets `own_name` unless it has a second file.
     pub(crate) fn unrecorded(&self, own_name: &str) -> BTreeMap<PeerId, KeyRecord> {
-        let own = self.files.get(OWN).filter(|id| self.published.contains(id)).map(|id| (own_name, id));
+        // A replaced member's former peer key may have the name.
+        let is_taken = self.records.values().any(|stored| stored.record == KeyRecord::live(own_name));
+        let own = self.files.get(OWN).filter(|id| self.published.contains(id));
+        let own_name = own.filter(|_| is_taken).map_or_else(|| own_name.to_owned(), |id| second_name(own_name, *id));
+        let own = own.map(|id| (own_name.as_str(), id));
         let is_unrecorded = |id| self.record(id).is_none_or(|record| record.is_deleted && self.published.contains(id));
         // The last entry wins, so a key in the files `site` and `site.bak` is recorded as `site`.
         let all = own.into_iter().chain(self.shared().rev().map(|(name, id)| (name.as_str(), id)));
@@ -62,9 +66,21 @@ impl KeyView {
         self.published.iter().chain(unpublished.map(|(id, _)| id)).filter(|id| !held.contains(id)).copied().collect()
     }
 
+    /// A [`lacking`](Self::lacking) key with this name.
+    pub(crate) fn lacking_named(&self, name: &str) -> Option<PeerId> {
+        self.lacking().into_iter().find(|id| self.record(id) == Some(&KeyRecord::live(name)))
+    }
+
     pub(crate) fn report(&self) -> KeyReport {
         let lacking = self.lacking().into_iter().take(KeyReport::LACKING_MAX);
         KeyReport::Lacks(lacking.map(|id| LackingKey::new(ipns_name(id), self.published.contains(&id))).collect())
+    }
+
+    /// A name that several live records have.
+    pub(crate) fn conflict(&self) -> Option<String> {
+        let mut names = BTreeSet::new();
+        let mut live = self.records.values().map(|stored| &stored.record).filter(|record| !record.is_deleted);
+        live.find(|record| !names.insert(record.name.as_str())).map(|record| record.name.clone())
     }
 
     /// The tombstones, newest first.
@@ -85,6 +101,11 @@ pub(crate) fn second_name(name: &str, id: PeerId) -> String {
     let id = ipns_name(id);
     let stem: String = name.char_indices().take_while(|(at, _)| *at < STEM_BYTES).map(|(_, letter)| letter).collect();
     format!("{stem}-{}", id.get(id.len().saturating_sub(SUFFIX_BYTES)..).unwrap_or_default())
+}
+
+/// The name of a key's file until the key's own name is claimed, or free.
+pub(crate) fn interim_name(id: PeerId) -> String {
+    second_name("unnamed", id)
 }
 
 /// With a last letter of four bytes and the suffix, the name still has at most 64 bytes.

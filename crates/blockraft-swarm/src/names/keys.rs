@@ -91,6 +91,16 @@ impl Keys {
         self.names()?.find_map(|name| self.get(&name).err().filter(|error| error.kind == Failed)).map_or(Ok(()), Err)
     }
 
+    /// Fails if the name is invalid, or if a file has it, even a damaged one.
+    pub(crate) fn check_free(&self, name: &str) -> Result<(), SwarmError> {
+        let path = self.path(name)?;
+        if path.try_exists().map_err(|error| failed(&path, &error))? {
+            self.get(name)?;
+            return Err(name_taken(name));
+        }
+        Ok(())
+    }
+
     /// Whether a key was stored since the last call.
     pub(crate) fn take_change(&self) -> bool {
         self.is_changed.swap(false, Ordering::SeqCst)
@@ -131,7 +141,7 @@ impl Keys {
         let (from, to, mut cache) = (self.path(not_own(old)?)?, self.path(not_own(new)?)?, self.turn.lock());
         let key = self.get(old)?;
         if old != new && to.try_exists().map_err(|error| failed(&to, &error))? {
-            return Err(Invalid.because(format!("key with name '{new}' already exists")));
+            return Err(name_taken(new));
         }
         cache.retain(|name, _| name != old && name != new);
         self.ids.lock().retain(|name, _| name != old && name != new);
@@ -149,10 +159,7 @@ impl Keys {
 
     fn store(&self, name: &str, bytes: Option<Vec<u8>>) -> Result<Keypair, SwarmError> {
         self.path(name)?;
-        let bytes = match bytes {
-            Some(bytes) => bytes,
-            None => Keypair::generate_ed25519().to_protobuf_encoding().map_err(|error| Failed.from_error(&error))?,
-        };
+        let bytes = bytes.map_or_else(generate_key, Ok)?;
         let ((key, bytes), mut all) = (decode(&bytes)?, self.turn.lock());
         let (public, read) = (key.public(), |name: &str| self.get(name).ok().map(|key| key.public()));
         if read(name).as_ref() == Some(&public) {
@@ -173,15 +180,11 @@ impl Keys {
 
     /// Writes a key under a new name, beside `count` others.
     fn create(&self, name: &str, bytes: &[u8], count: usize) -> Result<(), SwarmError> {
-        let path = self.path(name)?;
-        if path.try_exists().map_err(|error| failed(&path, &error))? {
-            self.get(name)?;
-            return Err(Invalid.because(format!("key with name '{name}' already exists")));
-        }
+        self.check_free(name)?;
         if KEYS_MAX < count {
             return Err(Invalid.because(format!("a node holds {KEYS_MAX} keys at most")));
         }
-        self.write(&path, bytes)
+        self.write(&self.path(name)?, bytes)
     }
 
     fn write(&self, path: &Path, bytes: &[u8]) -> Result<(), SwarmError> {
@@ -240,6 +243,15 @@ pub fn check_key_name(name: &str) -> Result<(), SwarmError> {
 pub(crate) fn not_own(name: &str) -> Result<&str, SwarmError> {
     let own = || Invalid.because("the key self is the node's peer id, and stays at its node: choose another name");
     Some(name).filter(|name| *name != OWN).ok_or_else(own)
+}
+
+pub(crate) fn generate_key() -> Result<Vec<u8>, SwarmError> {
+    Keypair::generate_ed25519().to_protobuf_encoding().map_err(|error| Failed.from_error(&error))
+}
+
+/// The text is Kubo's.
+pub(crate) fn name_taken(name: &str) -> SwarmError {
+    Invalid.because(format!("key with name '{name}' already exists"))
 }
 
 fn failed(path: &Path, error: &io::Error) -> SwarmError {

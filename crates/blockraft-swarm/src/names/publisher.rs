@@ -20,7 +20,6 @@ use tracing::info;
 use crate::address::ipns_name;
 use crate::counters::Counters;
 use crate::names::binding::{Binding, Bound, Current, REFERENCE_BYTES_MAX};
-use crate::names::key_record::KeyRecord;
 use crate::names::keys::{Keys, OWN};
 use crate::names::record::{Record, Signed};
 use crate::names::replication::Replication;
@@ -67,21 +66,16 @@ impl Publisher {
         Ok(describe(Some(name), id, bound.map(|bound| bound.binding.reference)))
     }
 
+    /// The keys here, and without a name those that this node lacks.
     pub(crate) async fn list(&self) -> Result<Vec<SwarmKey>, SwarmError> {
-        let mut bound = Bound::all(&self.node, Consistency::Linearizable).await?;
-        let records = KeyRecord::all(&self.node, Consistency::Local).await?;
-        let (mut listed, mut held) = (Vec::new(), BTreeSet::new());
-        for (name, id) in self.keys.with(Keys::ids).await? {
-            // The file is about to be deleted. Listing it would let a client copy the key back.
-            if name != OWN && !bound.contains_key(&id) && records.get(&id).is_some_and(|it| it.record.is_deleted) {
-                continue;
-            }
-            listed.push(describe(Some(&name), id, bound.get(&id).map(|bound| bound.binding.reference.clone())));
-            held.insert(id);
-        }
-        bound.retain(|id, _| !held.contains(id));
-        listed.extend(bound.into_iter().map(|(id, bound)| describe(None, id, Some(bound.binding.reference))));
-        Ok(listed)
+        let view = self.replication.current_view().await?;
+        let bound = Bound::all(&self.node, Consistency::Local).await?;
+        // Listing a file that is about to be deleted would let a client copy the key back.
+        let deleted = view.deleted();
+        let held = view.files.iter().filter(|(name, _)| deleted.iter().all(|(file, _)| file != *name));
+        let held = held.map(|(name, id)| (Some(name.as_str()), *id));
+        let all = held.chain(view.lacking().into_iter().map(|id| (None, id)));
+        Ok(all.map(|(name, id)| describe(name, id, bound.get(&id).map(|it| it.binding.reference.clone()))).collect())
     }
 
     pub(crate) async fn publish(

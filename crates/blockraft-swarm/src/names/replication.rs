@@ -8,10 +8,16 @@
 //! misnamed files, adds a record for each file that has none, and fetches the keys that it lacks. So it doesn't matter
 //! how a key file came to be. A peer key (`self`) is replicated only once a name is published under it.
 //!
+//! A client's new key or rename gets its name through a [`KeyClaim`], so a name has one key. Several records have the
+//! same name only because of release 0.6.0 or older, or of a key file that was copied in. The verdict reports that.
+//!
 //! # Why no key is lost
 //!
 //! - A file is deleted only because of a tombstone for that very key, and only a client's removal writes one. A missing
-//!   record deletes nothing. Neither `self` nor a published key is ever deleted.
+//!   record deletes nothing. Neither `self` nor a published key is ever deleted. A refused addition deletes only the
+//!   file that it has just written.
+//! - A key is on disk, under its [`interim_name`], before its name is claimed. After a failure in between, it stays a
+//!   key of that name.
 //! - The tombstone is read linearizably, under the lock that an import holds until its record is committed. A lagging
 //!   replica therefore can't delete a key that was imported again.
 //! - No file is overwritten. Where another key has the name, a key is stored under its [`second_name`]. It keeps that
@@ -29,7 +35,7 @@
 //! A fetched key needs no trust: its id is derived from its bytes, and it is stored only under a live record of that id.
 
 use core::time::Duration;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use blockraft_node::swarm::SwarmErrorKind::{Absent, Failed, Invalid};
@@ -42,13 +48,14 @@ use tokio::sync::{Mutex, mpsc};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tracing::info;
 
-use crate::address::ipns_name;
+use crate::address::{ipns_name, parse_id};
 use crate::counters::Counters;
 use crate::names::binding::Bound;
+use crate::names::key_claim::KeyClaim;
 use crate::names::key_format::decode;
 use crate::names::key_record::KeyRecord;
-use crate::names::key_view::{KeyView, second_name};
-use crate::names::keys::{Keys, OWN, not_own};
+use crate::names::key_view::{KeyView, interim_name, second_name};
+use crate::names::keys::{Keys, OWN, generate_key, name_taken, not_own};
 
 #[derive(Debug)]
 pub(crate) struct Replication {
@@ -67,10 +74,25 @@ impl Replication {
 
     /// Stores a key, or a new one for `None`, on a majority of the voters at least.
     pub(crate) async fn add(&self, name: &str, bytes: Option<Vec<u8>>) -> Result<PeerId, SwarmError> {
-        let (lock, owned) = (self.lock.lock().await, not_own(name)?.to_owned());
-        self.update_files(Consistency::Linearizable).await?;
-        let id = self.keys.with(move |keys| keys.add(&owned, bytes)).await?.public().to_peer_id();
-        KeyRecord::live(name).set(&self.node, id).await?;
+        let lock = self.lock.lock().await;
+        let view = self.update_files(Consistency::Linearizable).await?;
+        let (key, bytes) = decode(&bytes.map_or_else(generate_key, Ok)?)?;
+        let id = key.public().to_peer_id();
+        let is_live = view.record(&id).is_some_and(|record| !record.is_deleted);
+        if view.files.get(not_own(name)?) != Some(&id) {
+            self.check_free(&view, name, id).await?;
+            self.keys.with(move |keys| keys.add(&interim_name(id), Some(bytes))).await?;
+            let claimed = KeyClaim::claim(&self.node, id, view.record(&id), name).await;
+            let is_new = !is_live && !view.files.contains_key(&interim_name(id));
+            if is_new && claimed.as_ref().is_err_and(|error| error.kind == Invalid) {
+                self.keys.with(move |keys| keys.remove(&interim_name(id))).await?;
+            }
+            claimed?;
+            let owned = name.to_owned();
+            self.keys.with(move |keys| keys.rename(&interim_name(id), &owned)).await?;
+        } else if !is_live {
+            KeyClaim::claim(&self.node, id, view.record(&id), name).await?;
+        }
         drop(lock);
         if self.announce(id).await {
             return Ok(id);
@@ -96,20 +118,25 @@ impl Replication {
         Ok(id)
     }
 
-    /// Deletes a key from the cluster.
+    /// Deletes a key from the cluster. A missing key is given by its IPNS name, which can't mean another key.
     ///
     /// Clients send a removal to every holder, so it also succeeds if the key was deleted through another member.
     pub(crate) async fn remove(&self, name: &str) -> Result<PeerId, SwarmError> {
         let lock = self.lock.lock().await;
         let view = self.update_files(Consistency::Linearizable).await?;
-        let id = match self.id_of(not_own(name)?).await {
-            Err(error) if error.kind == Absent => {
-                let is_meant = |id, record: &KeyRecord| record.name == name || second_name(&record.name, id) == name;
-                let found = view.tombstones().into_iter().find(|(id, stored)| is_meant(*id, &stored.record));
-                return found.map(|(id, _)| id).ok_or(error);
-            }
-            id => id?,
-        };
+        let lost = parse_id(name).filter(|id| view.files.values().all(|held| held != id));
+        let (id, last_name) =
+            match (self.id_of(not_own(name)?).await, lost.and_then(|id| Some((id, view.record(&id)?)))) {
+                (Err(error), Some((id, record))) if error.kind == Absent => (id, record.name.as_str()),
+                (Err(error), None) if error.kind == Absent => {
+                    let is_meant =
+                        |id, record: &KeyRecord| record.name == name || second_name(&record.name, id) == name;
+                    let found = view.tombstones().into_iter().find(|(id, stored)| is_meant(*id, &stored.record));
+                    // An earlier key of this name doesn't stand for a later one that is missing here.
+                    return found.map(|(id, _)| id).filter(|_| view.lacking_named(name).is_none()).ok_or(error);
+                }
+                (id, _) => (id?, name),
+            };
         if view.published.contains(&id) {
             let advice = format!("run `blockraft name unpublish --key {name:?}` first");
             return Err(Invalid.because(format!("the key is in use: {advice}")));
@@ -117,14 +144,16 @@ impl Replication {
         // An operator may have copied a file. The key then stays, under the name of the other file.
         let other = view.files.iter().find(|(file, held)| **held == id && ![name, OWN].contains(&file.as_str()));
         match (other, view.record(&id)) {
-            (None, _) => KeyRecord::deleted(name).set(&self.node, id).await?,
+            (None, _) => KeyRecord::deleted(last_name).set(&self.node, id).await?,
             (Some((other, _)), Some(record)) if record.name == name => {
                 KeyRecord::change(&self.node, id, Some(record), Some(&KeyRecord::live(other))).await?;
             }
             (Some(_), _) => {}
         }
-        let owned = name.to_owned();
-        self.keys.with(move |keys| keys.remove(&owned)).await?;
+        if view.files.contains_key(name) {
+            let owned = name.to_owned();
+            self.keys.with(move |keys| keys.remove(&owned)).await?;
+        }
         drop(lock);
         self.announce(id).await;
         Ok(id)
@@ -143,24 +172,33 @@ impl Replication {
             }
             id => id?,
         };
+        if old != new {
+            self.check_free(&view, new, id).await?;
+        }
         // A key gets a record first, so that the other holders can see its old name.
         let before = view.record(&id).cloned().unwrap_or_else(|| KeyRecord::live(old));
         if view.record(&id).is_none() {
             KeyRecord::change(&self.node, id, None, Some(&before)).await?;
         }
+        KeyClaim::claim(&self.node, id, Some(&before), new).await?;
         let (from, to) = (old.to_owned(), new.to_owned());
         self.keys.with(move |keys| keys.rename(&from, &to)).await?;
-        // If another change came first, such as a removal, the file follows that one.
-        KeyRecord::change(&self.node, id, Some(&before), Some(&KeyRecord::live(new))).await?;
         drop(lock);
         self.announce(id).await;
         Ok(id)
     }
 
-    /// Catches up with the cluster before a key is published, so that a deleted key isn't.
+    /// Catches up with the cluster before a key is published or unpublished, so that its name means the right key.
     pub(crate) async fn catch_up(&self) -> Result<(), SwarmError> {
         let _lock = self.lock.lock().await;
         self.update_files(Consistency::Linearizable).await.map(drop)
+    }
+
+    /// The latest records, and the files after they have followed those as far as the disk allows.
+    pub(crate) async fn current_view(&self) -> Result<KeyView, SwarmError> {
+        let _lock = self.lock.lock().await;
+        let view = self.view(Consistency::Linearizable).await?;
+        Ok(self.update_files(Consistency::Local).await.unwrap_or(view))
     }
 
     /// Replicates a key that was just published, if it has no live record yet. That is usual only for `self`.
@@ -177,8 +215,10 @@ impl Replication {
     pub(crate) async fn report(&self) {
         // Otherwise an older view could overwrite a newer one.
         let _lock = self.lock.lock().await;
-        if let Ok(view) = self.view(Consistency::Local).await {
-            self.node.report_keys(view.report());
+        // A directory that can't be read holds no intact copy.
+        let files = self.keys.with(Keys::ids).await.unwrap_or_default();
+        if let Ok(view) = self.view_without_files(Consistency::Local).await.map(|view| KeyView { files, ..view }) {
+            self.node.report_keys(view.report(), view.conflict());
         }
     }
 
@@ -207,6 +247,17 @@ impl Replication {
         }
     }
 
+    /// Refuses a name that this node couldn't give to the file of the key `id`, or that a missing key has.
+    async fn check_free(&self, view: &KeyView, name: &str, id: PeerId) -> Result<(), SwarmError> {
+        let owned = name.to_owned();
+        self.keys.with(move |keys| keys.check_free(&owned)).await?;
+        let Some(other) = view.lacking_named(name).filter(|_| view.record(&id) != Some(&KeyRecord::live(name))) else {
+            return Ok(());
+        };
+        let hint = "which this node lacks: see `blockraft key list`";
+        Err(Invalid.because(format!("{}, as {}, {hint}", name_taken(name), ipns_name(other))))
+    }
+
     async fn id_of(&self, name: &str) -> Result<PeerId, SwarmError> {
         let name = name.to_owned();
         Ok(self.keys.with(move |keys| keys.get(&name)).await?.public().to_peer_id())
@@ -224,6 +275,9 @@ impl Replication {
             let mut has_failed = false;
             loop {
                 let failure = self.sync(Consistency::Local).await.err();
+                if failure.is_some() {
+                    self.report().await;
+                }
                 // One failure is usual during an election or a shutdown.
                 let is_repeated = core::mem::replace(&mut has_failed, failure.is_some());
                 let trouble = failure.filter(|_| is_repeated).map(|error| format!("replicating IPNS keys: {error}"));
@@ -267,7 +321,7 @@ impl Replication {
     async fn sync(&self, consistency: Consistency) -> Result<(), SwarmError> {
         let lock = self.lock.lock().await;
         let view = self.update_files(consistency).await?;
-        self.node.report_keys(view.report());
+        self.node.report_keys(view.report(), view.conflict());
         drop(lock);
         let (recorded, fetched) = join(self.update_records(&view), self.fetch(&view)).await;
         recorded.and(fetched)
@@ -275,10 +329,12 @@ impl Replication {
 
     /// Deletes and renames files as the records say, and returns the result. The caller holds the lock.
     async fn update_files(&self, consistency: Consistency) -> Result<KeyView, SwarmError> {
+        KeyClaim::finish(&self.node, consistency).await?;
         let mut view = self.view(consistency).await?;
         if view.deleted().is_empty() && view.misnamed().is_empty() {
             return Ok(view);
         }
+        KeyClaim::finish(&self.node, Consistency::Linearizable).await?;
         view = self.view(Consistency::Linearizable).await?;
         let (deleted, misnamed) = (view.deleted(), view.misnamed());
         let update = move |keys: &Keys| {
@@ -286,14 +342,14 @@ impl Replication {
                 keys.remove(&name)?;
                 info!(key = name, name = ipns_name(id), "deleted_ipns_key");
             }
-            // In two steps, since keys may have swapped their names. Where a name is taken, the file stays as it is.
-            for (name, id, wanted) in &misnamed {
-                let _ = keys.rename(name, &second_name(wanted, *id));
+            // In two steps, since keys may have swapped their names. Where a name is taken, the key gets a suffix.
+            for (name, id, _) in &misnamed {
+                let _ = keys.rename(name, &interim_name(*id));
             }
             let files = keys.ids()?;
             for (_, id, wanted) in &misnamed {
                 if let Some((name, _)) = files.iter().find(|(name, held)| *held == id && *name != OWN) {
-                    let _ = keys.rename(name, wanted);
+                    let _ = keys.rename(name, wanted).or_else(|_| keys.rename(name, &second_name(wanted, *id)));
                 }
             }
             keys.ids()
@@ -356,6 +412,10 @@ impl Replication {
         let _lock = self.lock.lock().await;
         let record = KeyRecord::read(&self.node, id, Consistency::Local).await?;
         let Some(KeyRecord { name, is_deleted: false }) = record else { return Ok(()) };
+        // The file with this name may belong to a key that was just renamed or deleted.
+        if self.keys.with(Keys::ids).await?.contains_key(&name) {
+            self.update_files(Consistency::Local).await?;
+        }
         let store = move |keys: &Keys| {
             let files = keys.ids()?;
             if files.values().all(|held| *held != id) {
@@ -369,10 +429,15 @@ impl Replication {
     }
 
     async fn view(&self, consistency: Consistency) -> Result<KeyView, SwarmError> {
+        let view = self.view_without_files(consistency).await?;
+        Ok(KeyView { files: self.keys.with(Keys::ids).await?, ..view })
+    }
+
+    async fn view_without_files(&self, consistency: Consistency) -> Result<KeyView, SwarmError> {
         let records = KeyRecord::all(&self.node, consistency).await?;
         // At least as new as the records.
         let published = Bound::all(&self.node, Consistency::Local).await?.into_keys().collect();
-        Ok(KeyView { files: self.keys.with(Keys::ids).await?, records, published })
+        Ok(KeyView { files: BTreeMap::new(), records, published })
     }
 }
 

@@ -8,17 +8,18 @@ use std::sync::Arc;
 
 use blockraft_catalog::{Label, ReferenceChange, Target};
 use blockraft_node::Consistency;
-use blockraft_node::swarm::{KeyReport, KeyRequest, KeyResponse, Publishing, SwarmErrorKind};
+use blockraft_node::swarm::{KeyRequest, KeyResponse, Publishing, SwarmErrorKind};
 use blockraft_types::NodeId;
 use futures::future::join_all;
 use libp2p::identity::Keypair;
 
 use crate::address::parse_id;
+use crate::names::key_claim::KeyClaim;
 use crate::names::key_record::KeyRecord;
-use crate::names::key_view::second_name;
+use crate::names::key_view::{interim_name, second_name};
 use crate::tests::member::{Member, cluster, unknown, until};
 
-async fn trio() -> [Member; 3] {
+pub(super) async fn trio() -> [Member; 3] {
     let members = join_all(cluster(3).await.into_iter().map(|node| Member::of(node, |_| {}))).await;
     for member in &members {
         until(async || member.node.status().peers.iter().filter(|peer| peer.connected.is_some()).count() == 2).await;
@@ -27,7 +28,7 @@ async fn trio() -> [Member; 3] {
 }
 
 /// The member's key files, without `self`.
-fn files(member: &Member) -> BTreeMap<String, Vec<u8>> {
+pub(super) fn files(member: &Member) -> BTreeMap<String, Vec<u8>> {
     let entries = fs::read_dir(member.config.folder.join("keys")).unwrap().map(Result::unwrap);
     let named = entries.map(|entry| (entry.file_name().into_string().unwrap(), entry.path()));
     let shared = named.filter(|(name, _)| name != "self" && !name.starts_with('.'));
@@ -38,20 +39,25 @@ fn named<const COUNT: usize>(keys: [(&str, &Vec<u8>); COUNT]) -> BTreeMap<String
     keys.into_iter().map(|(name, key)| (name.to_owned(), key.clone())).collect()
 }
 
-fn new_key() -> Vec<u8> {
+pub(super) fn new_key() -> Vec<u8> {
     Keypair::generate_ed25519().to_protobuf_encoding().unwrap()
 }
 
 /// Writes a key as a restore or an older release does.
-fn write(member: &Member, name: &str, key: &[u8]) {
+pub(super) fn write(member: &Member, name: &str, key: &[u8]) {
     let path = member.config.folder.join("keys").join(name);
     OpenOptions::new().write(true).create_new(true).mode(0o600).open(path).unwrap().write_all(key).unwrap();
 }
 
 /// Ends the member's swarm until `reopen`. The field needs a value meanwhile, and gets the swarm of `other`.
-async fn close(member: &mut Member, other: &Member) {
+pub(super) async fn close(member: &mut Member, other: &Member) {
     member.swarm = Arc::clone(&other.swarm);
-    until(async || member.node.report().await.keys() == Some(KeyReport::NoSwarm)).await;
+    let ask = || other.node.request_keys(member.node.status().identity.node, KeyRequest::Fetch(Vec::new()));
+    until(async || ask().await == Some(KeyResponse::Unsupported)).await;
+}
+
+pub(super) async fn summary(member: &Member) -> String {
+    member.node.fresh_cluster_health().await.verdict.summary()
 }
 
 async fn publish(member: &Member, key: &str) -> String {
@@ -117,6 +123,7 @@ async fn different_keys_of_one_name_both_reach_every_member() {
     until(async || files(&first) == named([("blog", &one), (&aside(&other), &other)])).await;
     until(async || files(&second) == named([("blog", &other), (&aside(&one), &one)])).await;
     until(async || files(&third).len() == 2).await;
+    until(async || summary(&third).await.contains("several IPNS keys have the name \"blog\"")).await;
 
     second.swarm.remove_key("blog").await.unwrap();
     second.swarm.remove_key("blog").await.unwrap();
@@ -182,4 +189,44 @@ async fn the_verdict_reports_a_published_name_until_its_key_is_imported() {
     until(async || is_reported().await).await;
     member.swarm.add_key("found", Some(key)).await.unwrap();
     assert!(!is_reported().await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_of_several_simultaneous_requests_gets_a_name_and_the_others_leave_nothing() {
+    let members = trio().await;
+    let added = join_all(members.iter().map(|member| member.swarm.add_key("site", None))).await;
+    assert_eq!(added.iter().flatten().count(), 1, "{added:?}");
+    assert!(
+        added.iter().filter_map(|added| added.as_ref().err()).all(|error| error.message.contains("already exists"))
+    );
+    until(async || members.iter().all(|member| files(member).keys().eq(["site"]))).await;
+
+    for (member, name) in members.iter().zip(["a", "b", "c"]) {
+        member.swarm.add_key(name, None).await.unwrap();
+    }
+    let renames = members.iter().zip(["a", "b", "c"]).map(|(member, name)| member.swarm.rename_key(name, "blog"));
+    assert_eq!(join_all(renames).await.iter().flatten().count(), 1);
+    until(async || members.iter().all(|member| files(member).len() == 4 && files(member) == files(&members[0]))).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_claim_of_a_member_that_crashed_is_finished_by_the_others() {
+    let [mut first, second, third] = trio().await;
+    let key = new_key();
+    let id = Keypair::from_protobuf_encoding(&key).unwrap().public().to_peer_id();
+    close(&mut first, &second).await;
+    write(&first, &interim_name(id), &key);
+    KeyClaim { id: id.to_bytes(), name: "site".to_owned(), index: 0 }.replace(&first.node, None).await.unwrap();
+    assert_eq!(second.swarm.add_key("site", None).await.unwrap_err().kind, SwarmErrorKind::Invalid);
+    assert_eq!(second.swarm.remove_key("site").await.unwrap_err().kind, SwarmErrorKind::Absent);
+    first.reopen().await;
+    until(async || [&first, &second, &third].iter().all(|member| files(member) == named([("site", &key)]))).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unreadable_key_directory_holds_no_copy() {
+    let member = Member::new(|_| {}).await;
+    let id = member.swarm.add_key("site", None).await.unwrap().id;
+    fs::remove_dir_all(member.config.folder.join("keys")).unwrap();
+    until(async || summary(&member).await.contains(&id)).await;
 }

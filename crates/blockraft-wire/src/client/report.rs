@@ -1,7 +1,8 @@
 //! Everything that a member tells for the cluster's health verdict.
 //!
 //! The order of the fields is part of the wire format. Newer fields follow each other in `extension`, and a release
-//! skips those that it doesn't know. The first is an optional `KeyReport`, and the second lists the undone recoveries.
+//! skips those that it doesn't know. They are an optional `KeyReport`, the list of undone recoveries, and an optional key
+//! name that several IPNS keys have.
 
 use blockraft_frames::bounded;
 use blockraft_types::NodeId;
@@ -99,8 +100,26 @@ impl MemberReport {
     /// Sets what [`undone_recoveries`](Self::undone_recoveries) returns. Call it after [`set_keys`](Self::set_keys).
     #[doc(hidden)]
     pub fn set_undone_recoveries(&mut self, nodes: &[NodeId]) {
+        self.set_after_keys(&(nodes, self.key_conflict()));
+    }
+
+    /// A key name that several IPNS keys have; `None` if there is none, or if the member's release doesn't tell.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn key_conflict(&self) -> Option<String> {
+        postcard::from_bytes::<(Option<KeyReport>, Vec<NodeId>, Option<String>)>(&self.extension).ok()?.2
+    }
+
+    /// Sets what [`key_conflict`](Self::key_conflict) returns. Call it after [`set_keys`](Self::set_keys).
+    #[doc(hidden)]
+    pub fn set_key_conflict(&mut self, name: Option<&str>) {
+        self.set_after_keys(&(self.undone_recoveries(), name));
+    }
+
+    /// Replaces the later fields of the extension. Drops the keys if both don't fit.
+    fn set_after_keys(&mut self, fields: &impl Serialize) {
         let encode = |keys: Option<KeyReport>| {
-            postcard::to_extend(&(keys, nodes), Vec::new()).ok().filter(|bytes| bytes.len() <= EXTENSION_BYTES_MAX)
+            postcard::to_extend(&(keys, fields), Vec::new()).ok().filter(|bytes| bytes.len() <= EXTENSION_BYTES_MAX)
         };
         self.extension = encode(self.keys()).or_else(|| encode(None)).unwrap_or_default();
     }
@@ -178,13 +197,19 @@ mod tests {
     }
 
     #[test]
-    fn undone_recoveries_have_golden_bytes_and_follow_the_keys() {
+    fn the_fields_after_the_keys_have_golden_bytes() {
         let mut report = sample();
         report.set_keys(Some(&KeyReport::NoSwarm));
         assert!(report.undone_recoveries().is_empty());
+        assert_eq!(report.key_conflict(), None);
         report.set_undone_recoveries(&[NodeId(7)]);
-        assert_eq!(report.extension, [1, 0, 1, 7]);
-        assert_eq!((report.keys(), report.undone_recoveries()), (Some(KeyReport::NoSwarm), vec![NodeId(7)]));
+        report.set_key_conflict(Some("a"));
+        assert_eq!(report.extension, [1, 0, 1, 7, 1, 1, b'a']);
+        assert_eq!(report.keys(), Some(KeyReport::NoSwarm));
+        assert_eq!(report.undone_recoveries(), [NodeId(7)]);
+        assert_eq!(report.key_conflict().as_deref(), Some("a"));
+        let is_read = |bytes: &[u8]| MemberReport { extension: bytes.to_vec(), ..sample() }.key_conflict().is_some();
+        check_parser(&[report.extension], is_read);
     }
 
     #[test]

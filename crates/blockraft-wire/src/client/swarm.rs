@@ -175,7 +175,7 @@ pub enum FetchPhase {
     Failed(String),
 }
 
-/// An IPNS key that a node holds, or that a reference is published under.
+/// An IPNS key that a node holds, or should hold.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct IpnsKey {

@@ -77,7 +77,8 @@ need a quorum. The check takes no lock, so stop only one node at a time.
 Problems that the stop cannot make worse do not count: blocks that all voters
 lack, and full disks if this member's disk is full too or writes already fail.
 A voter that cannot use the bucket counts only if it has all blocks locally.
-The only holder of an IPNS key must wait until another member has fetched it.
+The only holder of an IPNS key must wait until another member has fetched it,
+which requires a swarm on that member.
 
 Nodes of release 0.1.0 do not report their disk or missing blocks. Only their
 log is checked, and a warning is printed.

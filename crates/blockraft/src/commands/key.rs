@@ -98,7 +98,7 @@ pub(crate) struct RenameArguments {
 
 #[derive(Debug, Args)]
 pub(crate) struct RmArguments {
-    /// The name of the key
+    /// The name of the key, or the IPNS name of a lost key
     #[arg(value_parser = typed::name::<String>)]
     name: String,
     #[command(flatten)]
@@ -244,6 +244,9 @@ fn list(keys: &KeySet, output: &mut Output) -> Result<Exit, Failure> {
     for conflict in list.names().into_iter().filter_map(|name| keys.get(name).err()) {
         output.warn(escaped(format_args!("{conflict}: {CONFLICT_HINT}")));
     }
+    if list.keys.iter().any(|key| key.name.is_none()) {
+        output.warn("no responding member has the keys shown as (no key): see `blockraft status`");
+    }
     if list.names().into_iter().any(|name| keys.get(name).is_ok_and(|key| !key.lacking.is_empty())) {
         output.remark("Members fetch missing keys by themselves. If a key stays missing, look for `swarm_trouble` in that member's log");
         output.remark(
@@ -344,9 +347,10 @@ a cluster with a member of release 0.5.0 or older, need all members with a swarm
 A node stores up to 1,000 keys: Ed25519, secp256k1, ECDSA P-256, or RSA of 2,048,
 3,072 or 4,096 bits. A name has at most 64 bytes, with no slash, control
 character or leading dot. Unpublish a key's IPNS name before you remove the key.
+To give up a lost key, pass its IPNS name to `rm` while all members respond.
 
 JSON: {\"name\", \"id\": the IPNS name, \"nodes\": the changed members, \"left\": the
   skipped members}
-JSON of list: {\"name\": null for a published key that no member has, \"id\",
+JSON of list: {\"name\": null for a key that no responding member has, \"id\",
   \"reference\", \"nodes\", \"missing\"}
 JSON of export --output: {\"name\", \"id\", \"file\"}";

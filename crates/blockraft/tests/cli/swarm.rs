@@ -371,3 +371,35 @@ fn the_removal_of_the_only_holder_warns_and_a_lost_key_degrades_the_verdict() {
     let removed = trio.run(&["members", "remove", "1"]);
     assert!(removed.stderr.contains(&format!("only node 1 has the key of {id}")), "{}", removed.stderr);
 }
+
+#[test]
+fn the_only_copy_of_a_key_is_guarded_and_its_last_backup_stays_until_the_key_is_given_up() {
+    let mut trio = trio_with_swarms(1);
+    let id = trio.done(&["key", "gen", "site"])[0]["id"].as_str().unwrap().to_owned();
+    let names_key = |trio: &Trio, arguments: &[&str]| {
+        let run = trio.run(arguments);
+        run.code != 0 && [run.text(), &run.stderr].concat().contains(&id)
+    };
+    trio.wait_until("can-stop names the key", |trio| names_key(trio, &["members", "can-stop", "1"]));
+    trio.done(&["backup", "keygen", "backup.key"]);
+    let kept_backups = |trio: &Trio| {
+        trio.done(&["backup", "create", "safe", "--encryption-key", "backup.key"]);
+        trio.done(&["backup", "prune", "safe", "--keep-last", "1", "--encryption-key", "backup.key"])[0]["kept"].clone()
+    };
+    assert_eq!(kept_backups(&trio), 1);
+
+    fs::remove_file(trio.folder().join("blockraft-data/node-1/swarm/keys/site")).unwrap();
+    trio.wait_until("the verdict names the key", |trio| names_key(trio, &["status", "--check"]));
+    assert!(trio.run(&["key", "list"]).text().contains(&format!("{id}  (no key)")));
+    assert!(names_key(&trio, &["key", "gen", "site"]));
+    assert_eq!(kept_backups(&trio), 2);
+
+    trio.stop(3);
+    let refused = trio.run(&["key", "rm", &id]);
+    assert!(refused.code == 1 && refused.stderr.contains("node 3 may still have the key"), "{}", refused.stderr);
+    trio.serve_with(3, 3, &[]);
+    trio.wait_until("the key is given up", |trio| trio.run(&["key", "rm", &id]).code == 0);
+    trio.done(&["status", "--check", "--wait", "60"]);
+    assert_eq!(kept_backups(&trio), 1);
+    trio.done(&["key", "gen", "site"]);
+}

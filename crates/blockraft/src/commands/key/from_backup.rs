@@ -92,7 +92,7 @@ impl SavedKey {
         Ok(Self { name, id, private, is_peer_key })
     }
 
-    /// Whether the key is restored although it wasn't named: a peer key only if it is published, and no member has it.
+    /// Whether the key is restored although it wasn't named: a peer key only if the cluster has lost it.
     pub(super) fn is_needed(&self, list: &KeyList) -> bool {
         !self.is_peer_key || list.keys.iter().any(|known| known.id == self.id && known.name.is_none())
     }
