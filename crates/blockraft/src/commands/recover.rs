@@ -52,10 +52,20 @@ pub(crate) async fn run(arguments: &RecoverArguments, output: &mut Output) -> Re
     match data.as_slice() {
         directories if *lift_fence => lift_fences(directories, output),
         [survivor] if *accept_data_loss => {
+            let is_new = go_on(survivor, lost, *from_snapshot, output).await?;
+            // Only now, so that a refused command leaves the directory unchanged.
             if *rehearsal {
                 mark_as_rehearsal(survivor).map_err(|error| unreadable(survivor, &error))?;
             }
-            go_on(survivor, lost, *from_snapshot, output).await
+            if is_rehearsal(survivor).map_err(|error| unreadable(survivor, &error))? {
+                output.remark(
+                    "next: serve this copy at another address, and check its data. While it has the file `rehearsal`, \
+                     it only reads the bucket, has no swarm, and connects to no member",
+                );
+            } else if is_new {
+                print_next_steps(survivor, output);
+            }
+            Ok(Exit::Done)
         }
         _ if *accept_data_loss => {
             Err(Failure::usage("give --data only once: after a recovery, one node goes on alone"))
@@ -138,7 +148,8 @@ async fn compare(directories: &[PathBuf], output: &mut Output) -> Result<Exit, F
     Ok(Exit::Done)
 }
 
-async fn go_on(path: &Path, lost: &[IdOrName], is_snapshot: bool, output: &mut Output) -> Result<Exit, Failure> {
+/// Returns false if the node was recovered before.
+async fn go_on(path: &Path, lost: &[IdOrName], is_snapshot: bool, output: &mut Output) -> Result<bool, Failure> {
     let failed = |error: anyhow::Error| Failure::failed(format_args!("recovering {}", path.display()), error.as_ref());
     let mut names = MemberNames::default();
     if lost.iter().any(|member| matches!(member, IdOrName::Name(_))) {
@@ -220,13 +231,10 @@ async fn go_on(path: &Path, lost: &[IdOrName], is_snapshot: bool, output: &mut O
         ));
     }
     name_later_state(path, remnant.reach(), output).await;
-    if is_rehearsal(path).map_err(failed)? {
-        output.remark(
-            "next: serve this copy at another address, and check its data. It is a rehearsal: it only reads the \
-             bucket, has no swarm, and connects to no member. Delete it afterwards",
-        );
-        return Ok(Exit::Done);
-    }
+    Ok(true)
+}
+
+fn print_next_steps(path: &Path, output: &mut Output) {
     // That search has reported a catalog that can't be read.
     if let Ok(Some(prefix)) = bucket_prefix(path) {
         output.warn(format_args!(
@@ -246,7 +254,6 @@ async fn go_on(path: &Path, lost: &[IdOrName], is_snapshot: bool, output: &mut O
             path.display()
         ));
     }
-    Ok(Exit::Done)
 }
 
 fn lift_fences(directories: &[PathBuf], output: &mut Output) -> Result<Exit, Failure> {
@@ -267,9 +274,9 @@ fn lift_fences(directories: &[PathBuf], output: &mut Output) -> Result<Exit, Fai
     Ok(Exit::Done)
 }
 
-fn already_so(node: NodeId, output: &mut Output) -> Result<Exit, Failure> {
+fn already_so(node: NodeId, output: &mut Output) -> Result<bool, Failure> {
     output.line("already so", || json!({ "outcome": "already so", "node": node.0 }))?;
-    Ok(Exit::Done)
+    Ok(false)
 }
 
 fn unreadable(path: &Path, error: &anyhow::Error) -> Failure {

@@ -173,6 +173,8 @@ fn a_rehearsal_changes_nothing_in_the_bucket_and_has_no_swarm() {
         );
         assert!(shell(node.folder()).args(["-c", &copying]).status().unwrap().success());
         let before = contents();
+        // A refused command must not mark the control.
+        assert_eq!(node.run(&["recover", "--data", copy, "--lost", "1", "--accept-data-loss", "--rehearsal"]).code, 1);
         node.done(&[&["recover", "--data", copy, "--from-snapshot", "--accept-data-loss"][..], options].concat());
         node.start_again_with(&["--data", copy]);
         node.put(copy.as_bytes());
