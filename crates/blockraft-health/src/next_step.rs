@@ -269,7 +269,8 @@ impl NextStep {
                 f.write_str("Once the old members can't return, run `blockraft bucket adopt --accept-data-loss`")
             }
             Self::ImportKeys => f.write_str(
-                "Enable the swarm on a member if none has one. Then, before a published name expires, run \
+                "Enable the swarm on each member that had one, and check its log for unreadable key files. If the key \
+                 stays lost, then before its published name expires, run \
                  `blockraft key import --backup TARGET --encryption-key FILE`, or `blockraft key import NAME FILE`. \
                  To give the key up, run `blockraft name unpublish --key IPNS_NAME` if it is published, and \
                  `blockraft key rm IPNS_NAME`",
