@@ -320,7 +320,7 @@ impl KeySet {
             let reason = format!("the key {name:?} publishes the reference {reference:?}: unpublish the name first");
             return Err(SwarmError::Invalid { reason });
         }
-        // That member would delete what may be the last copy.
+        // The key isn't known to be lost, and `backup prune` would stop keeping its last backup.
         if let Some((node, error)) = self.list.unasked.iter().find(|(_, error)| lost.is_some() && !has_no_swarm(error))
         {
             let reason = format!("node {node} may still have the key ({error}): start or remove that member first");

@@ -9,7 +9,10 @@ use crate::exit::{Exit, Failure, causes, of_graph};
 /// A failed request that ends the command.
 pub(crate) fn swarm_failure(error: &SwarmError) -> Failure {
     let hint = match error {
-        SwarmError::NoKey { .. } => Some("`blockraft key list` shows the keys, and `blockraft key gen NAME` makes one"),
+        SwarmError::NoKey { .. } => Some(
+            "`blockraft key list` shows the keys, and `blockraft key gen NAME` makes one. To remove a lost key, give its \
+             IPNS name",
+        ),
         SwarmError::Conflict { name, .. } if name == SELF_KEY => {
             Some("each member has its own: choose one with --of ID")
         }

@@ -52,6 +52,14 @@ impl KeyClaim {
         Err(Failed.because("others change keys at the same time: see `blockraft key list`, and try again"))
     }
 
+    /// Removes a key's record. An expired claim first replaces the last one, which may expect the key to have no record.
+    pub(crate) async fn remove_record(node: &Node, id: PeerId, record: &KeyRecord) -> Result<(), SwarmError> {
+        let last = Self::apply_last(node).await?;
+        Self { id: id.to_bytes(), name: record.name.clone(), index: u64::MAX }.replace(node, last).await?;
+        KeyRecord::change(node, id, Some(record), None).await?;
+        KeyRecord::read(node, id, Consistency::Linearizable).await.map(drop)
+    }
+
     /// Applies a claim that its member has left unfinished. Needs no quorum if `consistency` shows none.
     pub(crate) async fn finish(node: &Node, consistency: Consistency) -> Result<(), SwarmError> {
         if Self::pending(node, read(node, consistency).await?.as_ref()).await?.is_some() {

@@ -16,6 +16,7 @@
 //! - A file is deleted only because of a tombstone for that very key, and only a client's removal writes one. A missing
 //!   record deletes nothing. Neither `self` nor a published key is ever deleted. A refused addition deletes only the
 //!   file that it has just written.
+//! - Giving up a lost key removes its record, and writes no tombstone. If a copy turns up, the key is recorded again.
 //! - A key is on disk, under its [`interim_name`], before its name is claimed. After a failure in between, it stays a
 //!   key of that name.
 //! - The tombstone is read linearizably, under the lock that an import holds until its record is committed. A lagging
@@ -125,35 +126,39 @@ impl Replication {
         let lock = self.lock.lock().await;
         let view = self.update_files(Consistency::Linearizable).await?;
         let lost = parse_id(name).filter(|id| view.files.values().all(|held| held != id));
-        let (id, last_name) =
-            match (self.id_of(not_own(name)?).await, lost.and_then(|id| Some((id, view.record(&id)?)))) {
-                (Err(error), Some((id, record))) if error.kind == Absent => (id, record.name.as_str()),
-                (Err(error), None) if error.kind == Absent => {
-                    let is_meant =
-                        |id, record: &KeyRecord| record.name == name || second_name(&record.name, id) == name;
-                    let found = view.tombstones().into_iter().find(|(id, stored)| is_meant(*id, &stored.record));
-                    // An earlier key of this name doesn't stand for a later one that is missing here.
-                    return found.map(|(id, _)| id).filter(|_| view.lacking_named(name).is_none()).ok_or(error);
-                }
-                (id, _) => (id?, name),
-            };
+        let id = match (self.id_of(not_own(name)?).await, lost) {
+            (Err(error), Some(id)) if error.kind == Absent => id,
+            (Err(error), None) if error.kind == Absent => {
+                let is_meant = |id, record: &KeyRecord| record.name == name || second_name(&record.name, id) == name;
+                let found = view.tombstones().into_iter().find(|(id, stored)| is_meant(*id, &stored.record));
+                // An earlier key of this name doesn't stand for a later one that is missing here.
+                return found.map(|(id, _)| id).filter(|_| view.lacking_named(name).is_none()).ok_or(error);
+            }
+            (id, _) => id?,
+        };
         if view.published.contains(&id) {
             let advice = format!("run `blockraft name unpublish --key {name:?}` first");
             return Err(Invalid.because(format!("the key is in use: {advice}")));
         }
+        if lost == Some(id) {
+            if let Some(record) = view.record(&id).filter(|record| !record.is_deleted) {
+                KeyClaim::remove_record(&self.node, id, record).await?;
+            }
+            drop(lock);
+            self.announce(id).await;
+            return Ok(id);
+        }
         // An operator may have copied a file. The key then stays, under the name of the other file.
         let other = view.files.iter().find(|(file, held)| **held == id && ![name, OWN].contains(&file.as_str()));
         match (other, view.record(&id)) {
-            (None, _) => KeyRecord::deleted(last_name).set(&self.node, id).await?,
+            (None, _) => KeyRecord::deleted(name).set(&self.node, id).await?,
             (Some((other, _)), Some(record)) if record.name == name => {
                 KeyRecord::change(&self.node, id, Some(record), Some(&KeyRecord::live(other))).await?;
             }
             (Some(_), _) => {}
         }
-        if view.files.contains_key(name) {
-            let owned = name.to_owned();
-            self.keys.with(move |keys| keys.remove(&owned)).await?;
-        }
+        let owned = name.to_owned();
+        self.keys.with(move |keys| keys.remove(&owned)).await?;
         drop(lock);
         self.announce(id).await;
         Ok(id)

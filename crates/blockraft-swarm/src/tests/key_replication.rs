@@ -230,3 +230,21 @@ async fn an_unreadable_key_directory_holds_no_copy() {
     fs::remove_dir_all(member.config.folder.join("keys")).unwrap();
     until(async || summary(&member).await.contains(&id)).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_key_that_was_given_up_returns_if_a_copy_turns_up() {
+    let member = Member::new(|_| {}).await;
+    let key = new_key();
+    let id = member.swarm.add_key("site", Some(key.clone())).await.unwrap().id;
+    fs::remove_file(member.config.folder.join("keys/site")).unwrap();
+    until(async || summary(&member).await.contains(&id)).await;
+    member.swarm.remove_key(&id).await.unwrap();
+    until(async || !summary(&member).await.contains(&id)).await;
+    member.swarm.remove_key(&id).await.unwrap();
+    let record = async || KeyRecord::read(&member.node, parse_id(&id).unwrap(), Consistency::Linearizable).await;
+    assert_eq!(record().await.unwrap(), None);
+
+    write(&member, "site", &key);
+    until(async || record().await.unwrap() == Some(KeyRecord::live("site"))).await;
+    assert_eq!(files(&member), named([("site", &key)]));
+}
