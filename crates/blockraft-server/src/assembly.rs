@@ -103,7 +103,7 @@ pub(crate) async fn assemble(
         file.itself().context("the node is missing from its own member list").or_kind(ErrorKind::Storage)?.address;
     let policy = Arc::new(KnownMembers::new(membership));
     let bound = QuicTransport::bind(QuicConfig {
-        listen: listen_address(settings, address),
+        listen: listen_address(settings, address, is_rehearsal)?,
         credentials: directory.credentials.clone(),
         cluster,
         node,
@@ -212,15 +212,21 @@ fn stored_membership(config: &NodeConfig, log: &dyn LogStore, table: &Arc<dyn Ta
     Some(membership_at_start(config.identity.node, applied, log))
 }
 
-fn listen_address(settings: &Settings, expected: SocketAddr) -> SocketAddr {
+fn listen_address(settings: &Settings, expected: SocketAddr, is_rehearsal: bool) -> Result<SocketAddr, ServerError> {
     let listen = settings.listen_for(expected);
     let is_anywhere = listen.ip().is_unspecified() || expected.ip().is_unspecified();
     let is_where_expected = listen.port() == expected.port() && (listen.ip() == expected.ip() || is_anywhere);
+    if !is_where_expected && is_rehearsal {
+        return Err(ErrorKind::Configuration.because(anyhow!(
+            "this rehearsal would listen on {listen}, but its clients connect to {expected}, where the real member may \
+             run. Instead of setting `listen`, change its address in `--members`, or with `blockraft members relocate`"
+        )));
+    }
     if !is_where_expected {
         // Correct behind address translation; otherwise no member or client can find this node.
         warn!(%listen, %expected, "listening_elsewhere_than_members_and_clients_were_told");
     }
-    listen
+    Ok(listen)
 }
 
 /// The error with which a process exits when member `by` knows another process as `node`.
