@@ -177,7 +177,7 @@ fn a_rehearsal_changes_nothing_in_the_bucket_and_has_no_swarm() {
         assert_eq!(node.run(&["recover", "--data", copy, "--lost", "1", "--accept-data-loss", "--rehearsal"]).code, 1);
         node.done(&[&["recover", "--data", copy, "--from-snapshot", "--accept-data-loss"][..], options].concat());
         if !is_real {
-            let refused = node.run(&["serve", "--data", copy, "--listen", "127.0.0.1:0"]);
+            let refused = node.run(&["serve", "--data", copy, "--listen", "127.0.0.2:0"]);
             assert!(refused.stderr.contains("where the real member may run"), "{}", refused.stderr);
         }
         node.start_again_with(&["--data", copy]);
