@@ -142,5 +142,5 @@ impl AsyncWrite for Socket {
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How long a client may go on sending after the last answer.
+/// How long a client may continue sending after the last response.
 const LINGER_TIME_MAX: Duration = Duration::from_secs(5);
