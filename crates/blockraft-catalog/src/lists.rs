@@ -1,6 +1,9 @@
 //! The index of pins by time and by name, for all pins and for each owner.
 //!
 //! The index follows from the pins and the backlog alone, so it is updated once, at the end of a run.
+//!
+//! A tree of counters gives the number of pins in a time range, so a listing's cost depends on the page size instead of
+//! the total number of pins.
 
 pub(crate) mod backlog;
 pub(crate) mod entry;

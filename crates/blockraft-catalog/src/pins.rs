@@ -1,4 +1,14 @@
 //! Pins: their records, rules, steps and listings.
+//!
+//! The catalog and the node keep these rules for every front end:
+//!
+//! - Requests with the same tenant, root, CID version, mode and name share one pin. A request that reuses a pin never
+//!   makes it expire sooner.
+//! - A failed request removes its pin only if the pin is incomplete and no pinning service request is waiting for it.
+//! - A replaced pin is released only while its replacement is complete. Requesting the old pin again cancels the
+//!   replacement.
+//! - Publishing moves a reference only if the target has a complete pin.
+//! - Deleting a pinned block has no effect.
 
 pub(crate) mod claims;
 pub mod gradual;

@@ -5,6 +5,21 @@
 //!
 //! Each member checks at startup, every ten minutes, and when a member reports a new failure. The check also precedes
 //! every checkpoint and restore point, since a new state would hide the evidence of a newer history.
+//!
+//! | finding | cause | result |
+//! |---|---|---|
+//! | another marker instead of the cluster's own | a takeover | replaced |
+//! | a state of the current epoch that is later than any the catalog has begun | a start from old disks | replaced |
+//! | a checkpoint in an unknown epoch that was adopted | a forced recovery, then `bucket adopt` | replaced |
+//! | the same, not adopted | a forced recovery, which may be a rehearsal | shared |
+//! | another marker beside the cluster's own | a copy into another cluster's prefix | shared |
+//!
+//! In a *shared* prefix, only deletes stop. A *replaced* cluster also stops uploading and evicting, fails `/ready` and
+//! refuses writes. It records this in the log, so it stays replaced across restarts, until a member finds the cause
+//! removed.
+//!
+//! A state is recorded in the log before it is uploaded, so a member that lists first and then catches up knows every
+//! state of its own history. No clock is involved. Old disks go unnoticed if no state was saved after they were copied.
 
 use std::collections::BTreeMap;
 

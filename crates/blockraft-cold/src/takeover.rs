@@ -1,4 +1,21 @@
 //! A new cluster takes the folder of another one: it calls that cluster, and then removes its marker.
+//!
+//! The restore first writes a probe object and waits 45 seconds. A running member of the original deletes the probe,
+//! and the restore aborts. Otherwise the restore writes its marker to `holders/`, deletes all other markers, and
+//! records the existing packs in its catalog. Only blocks that are in no pack are copied. After a forced recovery,
+//! `bucket adopt` writes the same probe, with its epoch inside, and only members of other epochs delete it.
+//!
+//! A takeover follows these rules, which mutation tests cite as in `takeover rule 1`:
+//!
+//! 1. **A cluster reads its marker before every PUT and DELETE.** A DELETE that arrives after a takeover was therefore
+//!    decided before it, while the restored state still protected its packs. Safety doesn't depend on the probe, which
+//!    only avoids fencing off a live cluster.
+//! 2. **A takeover writes its marker before deleting the others.** Of two concurrent takeovers, at least one sees the
+//!    other.
+//! 3. **A takeover starts an epoch later than every timestamp in the prefix**, so the newest manifest is the new
+//!    cluster's.
+//! 4. **All copies of a block stay available until adoption.** The takeover may choose a pack that a delayed DELETE
+//!    then removes, and the sweep recovers those blocks from the other packs.
 
 use core::time::Duration;
 use std::collections::BTreeSet;

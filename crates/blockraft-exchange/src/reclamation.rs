@@ -6,6 +6,15 @@
 //!
 //! No deletion starts before replay has rebuilt the set of names, and names leave the set only through a *synced*
 //! compaction.
+//!
+//! Deleted blocks that wait for their entries to leave the log trigger a compaction:
+//!
+//! | deleted blocks waiting | the node compacts |
+//! |---|---|
+//! | more than 4,096 | within ten seconds if all members have the entries, and otherwise after `log_seconds_max` |
+//! | more than 65,536, or any on a full disk | at once, even if a lagging member then needs a snapshot |
+//!
+//! A restart resets this count.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,7 @@
 //! What the results of writes say about the room in the local store.
+//!
+//! A node reports a full disk when a write is rejected, and at startup if less than 1 MiB is free beyond the reserve.
+//! It then tries to store a probe block every second, until one fits.
 
 #[derive(Debug)]
 pub(crate) struct Room {

@@ -15,6 +15,9 @@
 //! - A row without a payload is treated as damage: a read fetches the block or fails.
 //! - Log replication may resume instead, under a leader that has retained more entries. If the follower later becomes
 //!   leader, a member that waits for a dropped payload counts as stuck and gets a snapshot.
+//!
+//! If the payloads still don't fit, the follower retries with newer snapshots, at intervals that double from 4 to 30
+//! seconds. Each attempt reads the whole block list, so the interval is at least 50 seconds per million blocks.
 
 use std::collections::VecDeque;
 

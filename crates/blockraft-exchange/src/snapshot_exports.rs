@@ -8,6 +8,9 @@
 //! An export is closed when the receiver is silent for too long (dead or stuck) or when the kept part of the log grows
 //! too large. When space is short, an export is also closed if it keeps deleted blocks from being reclaimed. The receiver
 //! then asks for a newer snapshot and keeps its payloads.
+//!
+//! By default, a node closes an export after a minute without progress, or when it retains a million log entries, a
+//! million deleted blocks, or 16 GiB of log and deleted blocks while as many bytes have been put.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,17 @@
 //! Starts the log writer, the consensus loop and the state machine, as threads or as tasks.
+//!
+//! A server's threads, including those that other crates start:
+//!
+//! | thread | purpose |
+//! |---|---|
+//! | `raft` | The consensus loop. Owns the core, the gate and the data plane, and does no I/O. |
+//! | `apply`, `flush` | Apply committed entries in order; flush the catalog before log compaction. |
+//! | `log`, `log-read` | Write all queued log batches with one sync; read entries. |
+//! | `blocks-write`, `blocks-read-…` | Write queued blocks and compact segments; read payloads. |
+//! | `table-write` | Writes buffered changes of the catalog and the segment index to RocksDB. |
+//! | `snapshot`, `audit`, `dump` | Hold a fixed view of the catalog for a transfer, a comparison or a backup. |
+//! | `http`, `swarm`, `bucket` | Separate tokio runtimes, so that hashing and encryption for them never delay a heartbeat. |
+//! | `http-accept` | Accepts connections, and serves their health checks. |
 
 use std::sync::Arc;
 

@@ -23,6 +23,12 @@
 //!    the newer file.
 //!
 //! A read gets the root with a read index. If a concurrent change and GC remove its blocks, it restarts inside an import.
+//!
+//! # Protection from GC
+//!
+//! The reference can move only to a root that has a complete, hidden pin, and that pin can't be released while the
+//! reference points to it. GC spares an incomplete MFS pin only beyond 1,000 blocks, since steady writes would
+//! otherwise block GC entirely. As a result, copying unpinned content into MFS can lose a race with GC and fail.
 
 pub(crate) mod group;
 pub(crate) mod inbox;

@@ -25,10 +25,41 @@
 //!   log.damaged-1/ a damaged log that `blockraft recover` replaced; it can be deleted
 //! ```
 //!
-//! `docs/design/storage.md` says for each file why the cluster survives its loss. Add new files there too.
-//!
 //! A directory is formatted once, under a new incarnation. Serving never formats a directory: a node whose directory
 //! was wiped is a stranger to its cluster, and must not vote after losing the record of its earlier votes.
+//!
+//! # If a file is lost
+//!
+//! Each file is *replicated* to all members, can be *derived* again, is the operator's *configuration*, or is part of
+//! the member's *identity*. Add new files here too.
+//!
+//! In the data directory:
+//!
+//! | state | kind | if it is lost |
+//! |---|---|---|
+//! | `log/` | replicated | The leader sends the entries or a snapshot. |
+//! | `catalog/`: the block list, pins and pin requests, open uploads, tenants and their usage, references, MFS, tokens, revoked keys, issued clients, members' names and addresses, cluster settings, IPNS names and their sequence numbers, the names and removals of IPNS keys, fetch jobs, the bucket's address and packs, the catalog alarm, the mark of a replaced cluster | replicated | It is rebuilt. |
+//! | `blocks/` | replicated | Blocks are fetched from members or the bucket, and the index is rebuilt from the segments. |
+//! | IPNS keys in `swarm/keys/` | replicated, outside the log | Other members send them. |
+//! | `membership`, `lost-keys`, `cluster-settings`, `cluster-denylist` | derived | They are written again from the log and the catalog. |
+//! | `witness` | derived | Peers send their high-water marks again. Until then, only other members detect a rollback. |
+//! | `fenced`, `rolled-back` | derived | The member that reported the removal or rollback reports it again. The files cover the time while it is down, and an empty disk can't vote. |
+//! | `undone-recoveries` | derived | The recovered node can fence this one again, and the operator lifts the fence again. |
+//! | `scrub`, `catalog.damaged` | derived | A new pass or scan finds the damage again. |
+//! | `swarm/peers`, `swarm/announced`, `swarm/receipts` | derived | The node bootstraps, and announces everything again. |
+//! | `custom-parts`, `had-denylist` | derived | They record the configuration of earlier starts, to refuse a mistaken change. |
+//! | `LOCK`, `newcomer`, `*.new`, `node.toml.restoring`, `restoring-*`, `log.salvaging/`, `log.recovered/`, `log.damaged-N/`, `catalog/damaged/` | derived | They belong to a running process, or to a join, restore, recovery or rebuild that you can repeat. |
+//! | `blockraft.toml`, `bucket.env`, `addresses.toml` | configuration | Keep settings outside the volume. Addresses stay here only until the log has them. |
+//! | `node.toml`, `node.pem`, `node.key`, `ca.pem`, `reset.key`, the term and vote in `log/` | identity | Replace the member. |
+//! | `swarm/keys/self` | identity | The replacement has a new peer ID, unless you restore the key. Once a name is published with this key, the other members have a copy. |
+//!
+//! Beside the data directory:
+//!
+//! | state | kind | if it is lost |
+//! |---|---|---|
+//! | `ca.key`, `ca.pem`, `cluster.toml`, `client/`, `plan.toml`, `restore-begun` | derived | They come from the secret and the member list, or from a repeated restore. With `init`, the first three are configuration. |
+//! | `issued/` | replicated | The catalog has the records. |
+//! | the secret, settings, denylist files, HTTPS keys, the private network's key, bucket credentials, the backup key | configuration | Keep your own copies. |
 
 use std::fs::{self, File, TryLockError};
 use std::io;

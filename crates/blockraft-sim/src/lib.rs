@@ -139,6 +139,20 @@
 //! take too long; changes are reverted in groups of one, and of three that become two. A state takes 16 bytes of
 //! memory. The numbers in [`Bounds`](explore::Bounds) multiply: begin with [`Bounds::SMALL`](explore::Bounds::SMALL)
 //! and raise a single number at a time.
+//!
+//! # Invariants of optional features
+//!
+//! Some seeds add one of these features, and an option of `cargo xtask sim` adds it to all runs:
+//!
+//! | feature | what must hold |
+//! |---|---|
+//! | pins | All blocks of a complete pin are present and held, and a released pin holds none. An acknowledged pin exists until a request removes it. |
+//! | background pin tasks and MFS (`--keeper`) | GC spares the blocks that an incomplete pin needs. The MFS root is always pinned, and each acknowledged change takes effect exactly once. After the faults, the leader finishes all work unaided. A falsified catalog report stops GC. |
+//! | tenants (`--owners`) | Pins, usage and listings match an independent model. Usage never grows beyond a quota, and no pin expires early unless a quorum's clocks are ahead. Concurrent changes of a cluster setting converge. |
+//! | tiered storage (`--bucket`) | Despite outages, late writes, corruption and lost packs, every committed block is at its recorded location or on the members, and every published checkpoint is complete. After a takeover, neither cluster deletes what the other needs. |
+//! | lost blocks | An operator who obeys `members can-stop` never makes a block unreadable. Once the verdict is healthy, every lost copy is back. |
+//! | identity | A clone exits, and its member keeps working. A node that has heard of its removal acknowledges no new write. |
+//! | interrupted uploads | Acknowledged blocks stay, each usage matches a recount, and no upload that fits is refused. |
 
 pub mod campaign;
 pub mod catch_up;

@@ -1,4 +1,7 @@
 //! The size of a pin that shares subgraphs with other pins.
+//!
+//! A pin that skipped sub-DAGs doesn't know its size, so a node computes it from the difference to a similar pin. If
+//! that takes over two seconds, the request returns with a provisional size, and the leader finishes the work.
 
 use core::time::Duration;
 
