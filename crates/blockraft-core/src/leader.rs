@@ -43,6 +43,8 @@ pub(crate) struct Leader {
     heartbeat: Beat,
     /// The transfer of leadership under way.
     transfer: Option<Transfer>,
+    /// Among equal logs, this voter takes over when the leader is removed or demoted.
+    pub(crate) preferred: Option<NodeId>,
     /// Ticks since the commit index moved, or a voter came closer to moving it, while entries were uncommitted.
     commit_still_ticks: u32,
     /// The commit index at the last tick.
@@ -86,6 +88,7 @@ impl Leader {
             round: ReadRound(0),
             heartbeat: Beat::Due,
             transfer: None,
+            preferred: None,
             commit_still_ticks: 0,
             commit_index_seen: member.commit_index(),
         }
@@ -535,7 +538,7 @@ impl Leader {
     /// The voter that could take over soonest.
     fn successor(&self, member: &Member) -> Option<NodeId> {
         let followers = self.members().map(|(node, progress)| (*node, progress.status()));
-        successor::ranked(member.membership(), followers, None, member.election_ticks_max()).first().copied()
+        successor::ranked(member.membership(), followers, self.preferred, member.election_ticks_max()).first().copied()
     }
 }
 

@@ -162,6 +162,13 @@ impl Raft {
         }
     }
 
+    #[doc(hidden)]
+    pub const fn prefer_successor(&mut self, node: Option<NodeId>) {
+        if let RoleState::Leader(leader) = &mut self.role {
+            leader.preferred = node;
+        }
+    }
+
     /// Takes a report that a large message of `term`, to or from `peer`, is progressing. Other terms are ignored.
     pub fn in_transit(&mut self, peer: NodeId, term: Term, transit: Transit) {
         if term != self.member.term() || peer == self.member.id {

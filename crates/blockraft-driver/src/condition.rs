@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use blockraft_core::Status;
-use blockraft_types::{Incarnation, LogIndex, NodeId};
+use blockraft_types::{Incarnation, LogIndex, NodeId, Term};
 
 /// What a member reports to its leader. See [`DriverHandle::condition`](crate::DriverHandle::condition).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -18,6 +18,23 @@ pub struct Condition {
     pub is_log_full: bool,
     /// Whether the [gate is obstructed](crate::AppendGate::is_obstructed).
     pub is_obstructed: bool,
+    /// Leadership moves to the fit voter with the highest priority.
+    #[doc(hidden)]
+    pub priority: i32,
+    /// Whether leadership must not move to the member because of its priority.
+    #[doc(hidden)]
+    pub declines_leadership: bool,
+    /// Whether an operator of the member has chosen the report's receiver as the leader of the current term.
+    #[doc(hidden)]
+    pub has_chosen_leader: bool,
+}
+
+/// What the user of this member has said about who should lead.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct LeaderChoice {
+    pub(crate) priority: i32,
+    /// The target of the last explicit transfer, and the term that it keeps the role for.
+    pub(crate) leader: Option<(NodeId, Term)>,
 }
 
 /// How long a leader's state machine may be behind a voter's before the leader hands over.
@@ -50,16 +67,16 @@ struct Report {
     lag: Gap,
 }
 
-/// The oldest known entry that one member has applied and another hasn't, with the tick since which that is known.
+/// The oldest known entry that one member has reached and another hasn't, with the tick since which that is known.
 #[derive(Debug, Default)]
-struct Gap(Option<(LogIndex, u64)>);
+pub(crate) struct Gap(Option<(LogIndex, u64)>);
 
 impl Gap {
-    fn update(&mut self, now: u64, faster: LogIndex, slower: LogIndex) {
+    pub(crate) fn update(&mut self, now: u64, faster: LogIndex, slower: LogIndex) {
         self.0 = self.0.filter(|(index, _)| slower < *index).or_else(|| (slower < faster).then_some((faster, now)));
     }
 
-    fn age(&self, now: u64) -> u64 {
+    pub(crate) fn age(&self, now: u64) -> u64 {
         self.0.map_or(0, |(_, since)| now.saturating_sub(since))
     }
 }
@@ -96,6 +113,22 @@ impl Reports {
     /// Whether nothing is known that would keep `node` from leading. Earlier releases send no reports.
     pub(crate) fn is_fit(&self, node: NodeId) -> bool {
         self.members.get(&node).is_none_or(|report| !report.condition.is_obstructed && self.keeps_up(node))
+    }
+
+    /// Whether `node` is known to be a good replacement for a healthy leader, which needs more than being fit.
+    pub(crate) fn is_ready(&self, node: NodeId) -> bool {
+        let is_ready = |Report { tick, condition, lag, .. }: &Report| {
+            !condition.declines_leadership && lag.age(*tick) < self.tolerance / 3
+        };
+        self.is_fit(node) && self.members.get(&node).is_some_and(is_ready)
+    }
+
+    pub(crate) fn priority(&self, node: NodeId) -> i32 {
+        self.members.get(&node).map_or(0, |report| report.condition.priority)
+    }
+
+    pub(crate) fn all_have_priority(&self, priority: i32) -> bool {
+        self.members.values().all(|report| report.condition.priority == priority)
     }
 
     /// The members that an operator can't choose as the leader. An obstruction may be long over, so it doesn't count.

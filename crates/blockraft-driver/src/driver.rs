@@ -201,6 +201,7 @@ impl Driver {
             membership: watch::Sender::new(replica.status().core.in_force()),
             condition: watch::Sender::new(replica.condition()),
             unfit: Mutex::default(),
+            choice: Mutex::default(),
             applied: watch::Sender::new(Applying::Running(applied.position.index)),
             apply_deadline: OnceLock::new(),
             stop: watch::Sender::new(None),
@@ -379,9 +380,14 @@ impl<O: Send, G: AppendGate> Loop<O, G> {
             promise.keep(Err(error));
         }
         *self.shared.unfit.lock() = self.replica.unfit_members();
-        let condition = self.replica.condition();
+        let choice = *self.shared.choice.lock();
+        if let Some(to) = self.replica.follow_priorities(self.shared.node, choice) {
+            info!(to = to.0, "handing_over_to_preferred_leader");
+        }
+        let mut condition = self.replica.condition();
         self.shared.condition.send_if_modified(|shown| {
             shown.applied = condition.applied;
+            condition.priority = shown.priority;
             core::mem::replace(shown, condition) != condition
         });
         let mut status = self.replica.status();
@@ -543,7 +549,7 @@ impl<O: Send, G: AppendGate> Loop<O, G> {
         self.shared.role.send_replace(role);
     }
 
-    /// Begins the shutdown: a leader hands over to the voter with the highest match index.
+    /// Begins the shutdown: a leader hands over to its best successor.
     fn leave(&mut self) {
         if self.leaving.is_some() {
             return;

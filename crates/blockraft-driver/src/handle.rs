@@ -1,5 +1,7 @@
 //! The handle to a running driver: cheap to clone, usable from any task or thread.
 
+mod leader_choice;
+
 use core::fmt;
 use core::future::Future;
 use core::panic::RefUnwindSafe;
@@ -19,7 +21,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, TryAcquireError, oneshot, wat
 use tracing::{debug, warn};
 
 use crate::change::ChangeError;
-use crate::condition::Condition;
+use crate::condition::{Condition, LeaderChoice};
 use crate::gate::AppendGate;
 use crate::inbox::{Inbox, Item};
 use crate::outbox::{Dispatch, Outbox};
@@ -467,6 +469,7 @@ pub(crate) struct Shared<O, E> {
     pub(crate) membership: watch::Sender<InForce>,
     pub(crate) condition: watch::Sender<Condition>,
     pub(crate) unfit: Mutex<Vec<NodeId>>,
+    pub(crate) choice: Mutex<LeaderChoice>,
     pub(crate) applied: watch::Sender<Applying>,
     /// Set at the end of the loop: the time from which queued entries are left to the next start.
     pub(crate) apply_deadline: OnceLock<Instant>,

@@ -3,7 +3,7 @@
 //! Every entry waits for the leader's copy of its payload, so a leader that can't store payloads obstructs the whole
 //! group. The leader hands over to the next voter, in the ring of ids, that could take over at once. If that voter is
 //! obstructed as well, leadership passes on to the next voter behind. So a voter that can lead is found after as many
-//! handovers as the group has voters.
+//! handovers as the group has voters. A fit voter of [higher priority](crate::preference) replaces the ring's choice.
 
 use blockraft_core::Status;
 use blockraft_types::{NodeId, Term};

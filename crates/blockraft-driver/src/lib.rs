@@ -192,6 +192,7 @@ mod inbox;
 mod inquiry;
 mod log_sizes;
 mod persists;
+mod preference;
 mod raft_config;
 mod raft_stats;
 mod ranges;

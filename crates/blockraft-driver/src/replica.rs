@@ -8,6 +8,7 @@ mod ending;
 mod entries;
 mod inquiry;
 mod limit;
+mod priorities;
 mod proposing;
 mod sending;
 
@@ -36,6 +37,7 @@ use crate::handover::Handover;
 use crate::held::{Arrival, HeldAppend, HeldAppends};
 use crate::inquiry::Inquiry;
 use crate::persists::Persists;
+use crate::preference::Preference;
 use crate::proposal::NotProposed;
 use crate::ranges::Ranges;
 use crate::read::Following;
@@ -65,6 +67,9 @@ pub struct Replica<G: AppendGate> {
     stuck: StuckFollowers,
     inquiry: Inquiry,
     handover: Handover,
+    preference: Preference,
+    /// The term for which an operator has chosen this member as the leader.
+    chosen_term: Option<Term>,
     reports: Reports,
     backpressure: Backpressure,
     /// Proposals that wait for the gate.
@@ -146,6 +151,8 @@ impl<G: AppendGate> Replica<G> {
             stuck: StuckFollowers::default(),
             inquiry: Inquiry::default(),
             handover: Handover::default(),
+            preference: Preference::default(),
+            chosen_term: None,
             reports: Reports::new(TOLERANCE_TICKS),
             backpressure: Backpressure::default(),
             waiting: BTreeMap::new(),
@@ -192,6 +199,7 @@ impl<G: AppendGate> Replica<G> {
             Event::PeerConnected(peer) => self.gate.observe(LogEvent::PeerConnected(peer)),
             Event::PeerDisconnected(peer) => {
                 self.gate.observe(LogEvent::PeerDisconnected(peer));
+                self.preference.restart_probation(peer);
                 self.raft.step(Input::Unreachable { peer });
             }
             Event::Gate(event) => {

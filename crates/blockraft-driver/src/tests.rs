@@ -12,6 +12,7 @@ mod futures;
 mod held_appends;
 mod in_loop;
 mod mutated;
+mod preference;
 mod quick_entries;
 mod ranges;
 mod restoring;

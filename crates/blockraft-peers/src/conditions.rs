@@ -1,15 +1,15 @@
 //! Tells the leader whether this member keeps up, so that an unfit leader hands over to a fit voter.
 //!
 //! ```text
-//! "bP" | 4 | group: u32 | applied: u64 | flags: u8 | room for later fields
+//! "bP" | 4 | group: u32 | applied: u64 | flags: u8 | priority: i32, if flagged | room for later fields
 //! ```
 //!
 //! Numbers are little-endian. A report begins like a [part](crate::parts), because releases that read parts ignore an
-//! unknown kind of part without a warning.
+//! unknown kind of part without a warning. Release 0.6.0 knows the two lowest flags, and ignores the rest.
 
 use core::time::Duration;
 
-use blockraft_driver::{AppendGate, Condition, StateMachine};
+use blockraft_driver::{AppendGate, Condition, RoleStatus, StateMachine};
 use blockraft_types::{GroupId, LogIndex};
 use bytes::{Buf, BufMut, Bytes};
 use tokio::time::sleep;
@@ -18,14 +18,26 @@ use crate::requests::Requests;
 
 /// Sends this member's [`Condition`] to the leader, twice a second and after each change. Never returns.
 pub async fn report_condition<SM: StateMachine, G: AppendGate>(requests: Requests<SM, G>) {
+    report_condition_with(requests, || false).await;
+}
+
+/// As [`report_condition`]. While `declines_leadership` holds, this member's priority doesn't attract the leadership.
+#[doc(hidden)]
+pub async fn report_condition_with<SM: StateMachine, G: AppendGate>(
+    requests: Requests<SM, G>,
+    declines_leadership: impl Fn() -> bool,
+) {
     let shared = &requests.shared;
     let (mut conditions, mut roles) = (shared.driver.condition(), shared.driver.roles());
     loop {
-        let (condition, leader) = (*conditions.borrow_and_update(), roles.borrow_and_update().leader);
+        let mut condition = *conditions.borrow_and_update();
+        let RoleStatus { leader, term, .. } = *roles.borrow_and_update();
         let reads_parts = |leader: &_| {
             shared.rollback_guard.parts.since.is_some_and(|since| since <= shared.transport.wire_version(*leader))
         };
         if let Some(leader) = leader.filter(|leader| *leader != shared.own.node).filter(reads_parts) {
+            condition.declines_leadership = declines_leadership();
+            condition.has_chosen_leader = shared.driver.chosen_leader() == Some((leader, term));
             let _repeated_if_lost = shared.transport.send(leader, encode(shared.group, condition));
         }
         tokio::select! {
@@ -41,7 +53,17 @@ fn encode(group: GroupId, condition: Condition) -> Bytes {
     let mut frame = PREFIX.to_vec();
     frame.put_u32_le(group.0);
     frame.put_u64_le(condition.applied.0);
-    frame.put_u8(u8::from(condition.is_log_full) * LOG_FULL + u8::from(condition.is_obstructed) * OBSTRUCTED);
+    let flags = [
+        (condition.is_log_full, LOG_FULL),
+        (condition.is_obstructed, OBSTRUCTED),
+        (condition.declines_leadership, DECLINES),
+        (condition.has_chosen_leader, CHOSEN),
+        (condition.priority != 0, HAS_PRIORITY),
+    ];
+    frame.put_u8(flags.into_iter().map(|(is_set, flag)| u8::from(is_set) * flag).sum());
+    if condition.priority != 0 {
+        frame.put_i32_le(condition.priority);
+    }
     frame.into()
 }
 
@@ -54,12 +76,20 @@ pub(crate) fn decode(group: GroupId, frame: &[u8]) -> Option<Condition> {
     condition.applied = LogIndex(applied);
     condition.is_log_full = flags & LOG_FULL != 0;
     condition.is_obstructed = flags & OBSTRUCTED != 0;
+    condition.declines_leadership = flags & DECLINES != 0;
+    condition.has_chosen_leader = flags & CHOSEN != 0;
+    if flags & HAS_PRIORITY != 0 {
+        condition.priority = frame.try_get_i32_le().ok()?;
+    }
     Some(condition)
 }
 
 const PREFIX: &[u8] = b"bP\x04";
 const LOG_FULL: u8 = 1;
 const OBSTRUCTED: u8 = 2;
+const DECLINES: u8 = 4;
+const CHOSEN: u8 = 8;
+const HAS_PRIORITY: u8 = 16;
 
 const INTERVAL: Duration = Duration::from_millis(500);
 
@@ -76,5 +106,19 @@ mod tests {
         assert_eq!(decode(GroupId(7), &[&frame[..], b"later"].concat()), Some(condition));
         assert_eq!(decode(GroupId(8), &frame), None);
         assert!((0..frame.len()).all(|end| decode(GroupId(7), &frame[..end]).is_none()));
+    }
+
+    #[test]
+    fn a_priority_follows_the_fields_of_the_first_format() {
+        for (declines, has_chosen, flags) in [(false, false, 0x10), (true, false, 0x14), (false, true, 0x18)] {
+            let mut condition = Condition::default();
+            condition.priority = -2;
+            condition.declines_leadership = declines;
+            condition.has_chosen_leader = has_chosen;
+            let frame = encode(GroupId(7), condition);
+            assert_eq!(frame, [&b"bP\x04\x07\0\0\0\0\0\0\0\0\0\0\0"[..], &[flags], b"\xfe\xff\xff\xff"].concat());
+            assert_eq!(decode(GroupId(7), &[&frame[..], b"later"].concat()), Some(condition));
+            assert!((0..frame.len()).all(|end| decode(GroupId(7), &frame[..end]).is_none()));
+        }
     }
 }

@@ -38,6 +38,8 @@ pub trait TransferPlan {
 impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
     /// Waits until `deadline` for the plan's target to be ready, hands over to it, and returns it once it leads.
     ///
+    /// For the rest of that term, the target doesn't hand over to a member of higher priority.
+    ///
     /// # Errors
     /// Those of the plan. The transfer may still happen after [`TransferPlan::not_elected`].
     pub async fn transfer_leadership<P: TransferPlan + Sync>(
@@ -56,6 +58,8 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
                 continue;
             };
             let RoleStatus { term, leader, .. } = *roles.borrow();
+            // Set before the election, so that this member's first report to the new leader says that it must stay.
+            self.driver().choose_leader(to, if leader == Some(to) { term } else { term.next() });
             match leader {
                 Some(leader) if leader == to => return Ok(to),
                 _ if has_asked && deadline <= Instant::now() => return Err(P::not_elected(to)),

@@ -40,7 +40,7 @@ mod serving;
 mod voter_changes;
 
 pub use addresses::{keep_addresses, set_addresses};
-pub use conditions::report_condition;
+pub use conditions::{report_condition, report_condition_with};
 pub use desk::{Desk, Place};
 pub use heard_starts::HeardStarts;
 pub use index_rounds::{ReadIndexAsker, confirm_rounds};

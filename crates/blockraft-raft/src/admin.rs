@@ -68,6 +68,10 @@ impl<A: App> RaftNode<A> {
     /// The transfer starts when `id` is connected and has applied the earlier commands. Commands wait during the transfer.
     /// A member whose log is full is refused.
     ///
+    /// The choice overrides [priorities](crate::Builder::leader_priority) until the term of `id` ends: when it stops, fails,
+    /// can't keep up, or is replaced by another transfer. That also holds if `id` leads already, once it has heard of the
+    /// call, which takes up to half a second.
+    ///
     /// # Errors
     /// [`ErrorKind::Invalid`] unless `id` is a voter, and [`ErrorKind::Unsupported`] if the leader runs blockraft 0.3.0.
     /// After [`ErrorKind::Unavailable`] the transfer may still happen.

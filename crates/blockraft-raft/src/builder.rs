@@ -39,6 +39,7 @@ pub struct Builder<A> {
     app: A,
     members: String,
     config: RaftConfig,
+    priority: i32,
     origin: Origin,
     type_check: TypeCheck,
     accepted_changes: Vec<String>,
@@ -65,6 +66,7 @@ impl<A: App> RaftNode<A> {
             app,
             members,
             config,
+            priority: 0,
             origin,
             type_check: TypeCheck::On,
             accepted_changes: Vec::new(),
@@ -206,6 +208,22 @@ impl<A: App> Builder<A> {
         self
     }
 
+    /// Sets how much this member is preferred as the leader. The default is 0, and higher is preferred.
+    ///
+    /// A leader hands over to the voter with the highest priority above its own, once that voter has been healthy and up to
+    /// date for three seconds. Commands wait during the transfer. The three seconds double, up to 384, whenever the voter
+    /// fails to take over or leads for less than 384 seconds, so an unstable member causes few moves. A leader that stops,
+    /// is removed or can't keep up also prefers a successor of high priority.
+    ///
+    /// Elections ignore priorities: a member with a negative one can win, and leads while no better voter is healthy.
+    /// Members of blockraft 0.6.0 have priority 0, and never hand over because of a priority.
+    /// [`RaftNode::transfer_leadership`] overrides the priorities for one term.
+    #[doc(alias = "election_priority", alias = "preferred_leader")]
+    pub const fn leader_priority(mut self, priority: i32) -> Self {
+        self.priority = priority;
+        self
+    }
+
     /// Loads the stored state, and starts the member as a task of the current runtime.
     ///
     /// A member on an empty storage finds its group afterwards, and requests wait meanwhile. A single node on disk
@@ -225,7 +243,8 @@ impl<A: App> Builder<A> {
     /// For simulations: `chance` is the only randomness, and dropping the future that `spawn` gets is a crash.
     #[doc(hidden)]
     pub async fn start_with(self, mut chance: StdRng, spawn: impl FnOnce(Boxed<()>)) -> Result<RaftNode<A>, Error> {
-        let Self { id, app, members, config, mut origin, type_check, accepted_changes, storage, transport } = self;
+        let Self { id, app, members, config, priority, mut origin, type_check, accepted_changes, storage, transport } =
+            self;
         let missing = |advice: &str| ErrorKind::Invalid.saying(advice);
         let storage = storage.ok_or_else(|| missing("choose a storage with `on_disk` or `in_memory`"))?;
         let open_transport = transport.ok_or_else(|| missing("choose a transport with `transport`"))?;
@@ -256,8 +275,9 @@ impl<A: App> Builder<A> {
         let reason = ErrorKind::Failed.saying("this member's task has panicked, or its runtime has ended");
         let (mut notice, files) = (StopNotice { shared: Arc::clone(&shared), reason }, Arc::clone(&opened.files));
         spawn(Box::pin(async move {
-            let run =
-                |tasks| Member { own, listed, config, shared, files, transport, known, policy, tasks }.run(opened);
+            let run = |tasks| {
+                Member { own, listed, config, priority, shared, files, transport, known, policy, tasks }.run(opened)
+            };
             notice.reason = Tasks::run(run).await;
             let _dropped = directory_is_free.await;
             drop(notice);

@@ -76,6 +76,7 @@ mod batch;
 mod builder;
 mod bulk_lane;
 mod cancellable;
+mod candidacy;
 mod committed;
 mod comparison;
 mod completeness;

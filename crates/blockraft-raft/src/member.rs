@@ -14,7 +14,7 @@ use blockraft_peers::guarded::Guarded;
 use blockraft_peers::known_members::{Disowned, KnownMembers};
 use blockraft_peers::witness_file::keep_marks;
 use blockraft_peers::{
-    GuardedOutbox, Requests, RollbackGuard, confirm_rounds, keep_addresses, report_condition, set_addresses,
+    GuardedOutbox, Requests, RollbackGuard, confirm_rounds, keep_addresses, report_condition_with, set_addresses,
 };
 use blockraft_transport::{IdentityRefusal, Peer, PeerAddress, Transport};
 use blockraft_types::{Membership, NodeId};
@@ -24,6 +24,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::warn;
 
 use crate::app::App;
+use crate::candidacy::declines_leadership;
 use crate::error::{Error, ErrorKind, failed, lost, removed, unrestorable};
 use crate::external::lookup::snapshot_for;
 use crate::external::peers::{Peers, Responses};
@@ -57,6 +58,7 @@ pub(crate) struct Member<A: App> {
     pub(crate) own: Peer,
     pub(crate) listed: BTreeMap<NodeId, PeerAddress>,
     pub(crate) config: DriverConfig,
+    pub(crate) priority: i32,
     pub(crate) shared: Arc<Shared<A>>,
     pub(crate) files: Arc<dyn Files>,
     pub(crate) transport: Arc<Guarded>,
@@ -309,7 +311,10 @@ impl<A: App> Member<A> {
         tasks.spawn(keep_addresses(self.own.node, running.driver.memberships(), self.transport(), self.listed_ids()));
         let (fence, memberships) = (Arc::clone(running.requests.removal_fence()), running.driver.memberships());
         tasks.spawn(async move { fence.maintain(memberships).await });
-        tasks.spawn(report_condition(running.requests.clone()));
+        let candidate = Arc::clone(running);
+        let writes = Arc::clone(&self.shared.writes);
+        running.driver.set_leader_priority(self.priority);
+        tasks.spawn(report_condition_with(running.requests.clone(), move || declines_leadership(&candidate, &writes)));
         tasks.spawn(Arc::clone(&running.transfers.log_limit).maintain(files(), running.driver.watch_status()));
         tasks.spawn(monitor(Arc::clone(running), Arc::clone(&self.shared)));
         tasks.spawn(report_statuses(Arc::clone(running), Arc::clone(&self.shared)));

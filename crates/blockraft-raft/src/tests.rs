@@ -25,6 +25,7 @@ mod options;
 mod overload;
 mod peers;
 mod power_cuts;
+mod priorities;
 mod recovery;
 mod requests;
 mod restores;

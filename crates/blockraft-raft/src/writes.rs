@@ -318,6 +318,10 @@ impl<R> Writes<R> {
         self.room.notify_waiters();
     }
 
+    pub(crate) fn is_closed(&self) -> bool {
+        self.commands.lock().closed.is_some()
+    }
+
     /// Answers the callers of queued and of future commands.
     pub(crate) fn refuse(&self, error: &Error) {
         let mut commands = self.commands.lock();

@@ -30,6 +30,7 @@ impl<G: AppendGate> Replica<G> {
         });
         let silence_max = self.options.core.options().election_ticks_min;
         let Some(to) = self.handover.begin(self.tick, &status, silence_max) else { return };
+        let to = self.prefer_to(to, &status);
         self.raft.step(Input::TransferLeadership { to });
         self.effects.push(Effect::Alarm(Alarm::ObstructedLeader { to }));
     }
@@ -88,9 +89,11 @@ impl<G: AppendGate> Replica<G> {
     }
 
     /// The voter that takes over from a leader that stops: a fit one if possible, and else any that is up.
-    pub(crate) fn successor(&self) -> Option<NodeId> {
-        let live = self.raft.status().successors(self.options.core.options().election_ticks_max);
-        live.iter().find(|node| self.reports.is_fit(**node)).or_else(|| live.first()).copied()
+    pub(crate) fn successor(&mut self) -> Option<NodeId> {
+        let status = self.raft.status();
+        let live = status.successors(self.options.core.options().election_ticks_max);
+        let usual = live.iter().find(|node| self.reports.is_fit(**node)).or_else(|| live.first())?;
+        Some(self.prefer_to(*usual, &status))
     }
 
     /// The core's status, with the progress of only those members that `is_candidate` picks.

@@ -14,12 +14,16 @@ impl<G: AppendGate> Replica<G> {
             applied: self.backlog.applied(),
             is_log_full: self.is_log_nearly_full(),
             is_obstructed: self.gate.is_obstructed(),
+            ..Condition::default()
         }
     }
 
     pub(crate) fn take_report(&mut self, from: NodeId, condition: Condition) {
         if self.raft.membership().incarnation(from).is_some() {
             self.reports.take(self.tick, from, condition, self.backlog.applied());
+            if condition.has_chosen_leader && self.role.role == Role::Leader {
+                self.chosen_term = Some(self.role.term);
+            }
         }
     }
 

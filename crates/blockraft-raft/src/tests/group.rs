@@ -29,6 +29,7 @@ pub(super) struct Group {
     pub(super) config: RaftConfig,
     /// The ids that the next member to start lists beside its own.
     pub(super) listed: Vec<u64>,
+    pub(super) priorities: BTreeMap<u64, i32>,
     pub(super) storages: BTreeMap<u64, MemoryStorage>,
     pub(super) nodes: BTreeMap<u64, RaftNode<List>>,
     hosts: BTreeMap<u64, Arc<Mutex<Host>>>,
@@ -71,6 +72,7 @@ impl Group {
         let (network, traffic) = (self.network.clone(), Arc::clone(&self.traffic));
         let builder = RaftNode::builder(NodeId(id), List::on(self.host(id)))
             .config(self.config)
+            .leader_priority(self.priorities.get(&id).copied().unwrap_or(0))
             .in_memory(self.storages.entry(id).or_default())
             .transport(move |binding: Binding| async move {
                 traffic.lock().bindings.insert(id, binding.clone());

@@ -1,0 +1,47 @@
+//! Moves leadership to the voter with the highest priority.
+
+use blockraft_core::{Input, Status};
+use blockraft_types::{LogIndex, NodeId, Role};
+
+use crate::condition::LeaderChoice;
+use crate::gate::AppendGate;
+use crate::replica::Replica;
+
+impl<G: AppendGate> Replica<G> {
+    /// Called after each tick. Returns the voter that this leader has begun to hand over to.
+    pub(crate) fn follow_priorities(&mut self, own: NodeId, choice: LeaderChoice) -> Option<NodeId> {
+        if let Some(leader) = self.role.leader {
+            self.preference.observe_leader(self.tick, leader, self.reports.tolerance);
+        }
+        if choice.leader == Some((own, self.role.term)) {
+            self.chosen_term = Some(self.role.term);
+        }
+        if self.role.role != Role::Leader || self.reports.all_have_priority(choice.priority) {
+            self.preference.forget_candidates();
+            self.raft.prefer_successor(None);
+            return None;
+        }
+        let status = self.raft.status();
+        let timeout = self.raft.election_ticks_max();
+        self.preference.update(self.tick, &status, &self.reports, timeout);
+        let successors = status.successors(timeout);
+        let best = |least| self.preference.best(self.tick, &successors, &self.reports, least);
+        self.raft.prefer_successor(best(i32::MIN).map(|(node, _)| node));
+        let (to, _) = best(choice.priority).filter(|(_, probation_end)| *probation_end <= self.tick)?;
+        let is_changing = status.membership.is_joint() || status.commit_index < status.membership_index;
+        let must_stay = is_changing || status.transferring_to.is_some() || self.chosen_term == Some(self.role.term);
+        if must_stay || status.check_successor(to, LogIndex::ZERO, timeout).is_err() {
+            return None;
+        }
+        self.preference.begin_transfer(to);
+        self.raft.step(Input::TransferLeadership { to });
+        Some(to)
+    }
+
+    /// The target of a handover that must happen now: `usual`, unless a successor in `status` has a higher priority.
+    pub(super) fn prefer_to(&mut self, usual: NodeId, status: &Status) -> NodeId {
+        let successors = status.successors(self.raft.election_ticks_max());
+        let best = self.preference.best(self.tick, &successors, &self.reports, self.reports.priority(usual));
+        best.inspect(|(to, _)| self.preference.begin_transfer(*to)).map_or(usual, |(to, _)| to)
+    }
+}
