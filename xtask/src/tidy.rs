@@ -16,6 +16,7 @@ mod paths;
 mod proofs;
 mod publishing;
 mod shapes;
+mod symlinks;
 mod tree;
 mod warnings;
 mod words;
@@ -47,10 +48,11 @@ impl Tidy {
 }
 
 fn findings(tree: &Tree) -> Vec<Finding> {
-    let checks: [fn(&Tree) -> Vec<Finding>; 15] = [
+    let checks: [fn(&Tree) -> Vec<Finding>; 16] = [
         manifests::check,
         publishing::check,
         guides::check,
+        symlinks::check,
         floors::check,
         shapes::check,
         words::check,

@@ -74,7 +74,7 @@ impl Workspace {
         parse_members(&text)
     }
 
-    /// All files that git tracks or would track, relative to the root, sorted.
+    /// All files and symbolic links that git tracks or would track, relative to the root, sorted.
     pub fn files(&self) -> Result<Vec<PathBuf>> {
         let mut git = Command::new("git");
         git.current_dir(&self.root).args(["ls-files", "--cached", "--others", "--exclude-standard", "-z"]);
@@ -82,7 +82,7 @@ impl Workspace {
             Ok(listing) => listing.split_terminator('\0').map(PathBuf::from).collect(),
             Err(_) => walk(&self.root).context("can't list the files of this folder")?,
         };
-        files.retain(|file| self.root.join(file).is_file());
+        files.retain(|file| self.root.join(file).is_file() || self.root.join(file).is_symlink());
         files.sort();
         files.dedup();
         Ok(files)

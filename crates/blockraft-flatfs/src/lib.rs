@@ -81,9 +81,9 @@ mod truncation;
 pub use store::Flatfs;
 
 #[cfg(doctest)]
-#[doc = include_str!("../../blockraft-raft-blocks/guides/block-store.md")]
-#[doc = include_str!("../../blockraft-raft-blocks/guides/block-state.md")]
-#[doc = include_str!("../../blockraft-raft-blocks/guides/block-groups.md")]
+#[doc = include_str!("../../../docs/rust/block-store.md")]
+#[doc = include_str!("../../../docs/rust/block-state.md")]
+#[doc = include_str!("../../../docs/rust/block-groups.md")]
 mod guides {}
 #[cfg(test)]
 mod tests;

@@ -31,13 +31,7 @@ fn of_readme(tree: &Tree) -> Option<Finding> {
 const EXAMPLE: &str = "crates/blockraft-raft-blocks/examples/block_store.rs";
 
 #[cfg(test)]
-#[expect(dead_code, reason = "cargo runs no tests of a build script, so its conversion of links is tested here")]
-#[path = "../../../crates/blockraft-raft/build.rs"]
-mod build_script;
-
-#[cfg(test)]
 mod tests {
-    use super::build_script::for_rustdoc;
     use super::{EXAMPLE, check};
     use crate::tidy::tree::Tree;
 
@@ -61,16 +55,5 @@ mod tests {
         let example = (EXAMPLE, "//! About.\na\n#[expect(b)]\nc\n");
         let of = |program| findings(&[example, ("README.md", &format!("text\n```rust\n{program}```\n"))]);
         assert_eq!(["a\nc\n", "a\n", "a\nd\n"].map(of), [0, 1, 1]);
-    }
-
-    #[test]
-    fn a_link_works_in_rustdoc_or_becomes_text() {
-        let convert = |text| for_rustdoc(text, &["a-b.md".to_owned()]);
-        assert_eq!(convert("[x\ny](a-b.md#c)."), "[x\ny](crate::manual::a_b#c).");
-        assert_eq!(convert("[x](c.md), [y](../use/d.md#e)"), "x (`docs/rust/c.md`), y (`docs/use/d.md`)");
-        assert_eq!(convert("[`a.rs`](../../crates/a.rs)"), "`crates/a.rs`");
-        for same in ["[x](#y)", "[x](https://example.org/a.md)", "`a[0](b)`", "```\n`a[0](b)\n```", "[x] (y)"] {
-            assert_eq!(convert(same), same);
-        }
     }
 }

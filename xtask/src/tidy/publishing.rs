@@ -76,6 +76,7 @@ const CATEGORIES: &[&str] = &[
     "data-structures",
     "database",
     "database-implementations",
+    "development-tools::build-utils",
     "development-tools::testing",
     "encoding",
     "filesystem",

@@ -12,6 +12,8 @@ use crate::workspace::{Member, Workspace};
 pub(crate) struct Tree {
     pub(crate) members: Vec<Member>,
     pub(crate) files: Vec<TextFile>,
+    /// The paths of all symbolic links. A link to a text file is also in `files`.
+    pub(crate) symlinks: Vec<String>,
 }
 
 /// A UTF-8 file.
@@ -25,12 +27,16 @@ pub(crate) struct TextFile {
 impl Tree {
     pub(crate) fn read(workspace: &Workspace) -> Result<Self> {
         let mut files = Vec::new();
+        let mut symlinks = Vec::new();
         for path in workspace.files()? {
+            if workspace.root().join(&path).is_symlink() {
+                symlinks.push(path.to_string_lossy().into_owned());
+            }
             if let Ok(text) = fs::read_to_string(workspace.root().join(&path)) {
                 files.push(TextFile { path: path.to_string_lossy().into_owned(), text });
             }
         }
-        Ok(Self { members: workspace.members()?, files })
+        Ok(Self { members: workspace.members()?, files, symlinks })
     }
 
     pub(crate) fn rust_files(&self) -> impl Iterator<Item = &TextFile> {
@@ -45,7 +51,7 @@ impl Tree {
     pub(crate) fn of_files(files: &[(&str, &str)]) -> Self {
         let files =
             files.iter().map(|(path, text)| TextFile { path: (*path).to_owned(), text: (*text).to_owned() }).collect();
-        Self { members: Vec::new(), files }
+        Self { members: Vec::new(), files, symlinks: Vec::new() }
     }
 
     #[cfg(test)]
