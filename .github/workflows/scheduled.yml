@@ -38,7 +38,7 @@ jobs:
           docker run --rm --network none localhost/blockraft secret > secrets/cluster
           chmod 644 secrets/cluster
           docker compose up --detach --wait
-          curl --fail http://127.0.0.1:5001/ready http://127.0.0.1:5002/ready http://127.0.0.1:5003/ready
+          curl --fail --fail-early http://127.0.0.1:5001/ready http://127.0.0.1:5002/ready http://127.0.0.1:5003/ready
           docker compose cp node-1:/usr/local/bin/blockraft "$RUNNER_TEMP"
           docker compose down --volumes
 
