@@ -95,8 +95,21 @@ impl BulkBudget {
     /// A transfer larger than the whole budget waits until no other transfer has room. Cancel-safe; a transport stops
     /// waiting when the connection ends.
     pub async fn admit(&self, bytes: usize) -> BulkSlot {
-        let charge = u32::try_from(bytes).unwrap_or(u32::MAX).clamp(1, self.inbox.peer_bytes_max);
-        let room = Arc::clone(&self.room).acquire_many_owned(charge).await.expect("nobody closes a budget's semaphore");
+        let room = Arc::clone(&self.room).acquire_many_owned(self.charge(bytes)).await;
+        self.slot(room.expect("nobody closes a budget's semaphore"))
+    }
+
+    /// As [`admit`](Self::admit), but returns `None` instead of waiting.
+    #[must_use]
+    pub fn try_admit(&self, bytes: usize) -> Option<BulkSlot> {
+        Arc::clone(&self.room).try_acquire_many_owned(self.charge(bytes)).ok().map(|room| self.slot(room))
+    }
+
+    fn charge(&self, bytes: usize) -> u32 {
+        u32::try_from(bytes).unwrap_or(u32::MAX).clamp(1, self.inbox.peer_bytes_max)
+    }
+
+    fn slot(&self, room: OwnedSemaphorePermit) -> BulkSlot {
         BulkSlot { inbox: Arc::clone(&self.inbox), peer: self.peer, room }
     }
 }

@@ -20,7 +20,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::address::PeerAddress;
 use crate::bulk::{Bulk, BulkError};
-use crate::inbox::{ConnectionEnded, FRAME_OVERHEAD_BYTES, FrameSender, Inbox};
+use crate::inbox::{ConnectionEnded, FRAME_OVERHEAD_BYTES, FrameSender, Inbox, OfferError};
 use crate::peer::Peer;
 use crate::send::SendError;
 use crate::status::PeerStatus;
@@ -329,14 +329,22 @@ impl<R> Connection<R> {
         self.sender.deliver(frame).await
     }
 
+    /// Hands a frame to the consumer without waiting, for a wire that also carries other connections.
+    ///
+    /// # Errors
+    ///
+    /// [`OfferError`] gives the reason for a drop.
+    pub fn offer(&self, frame: Bytes) -> Result<(), OfferError> {
+        self.sender.offer(frame)
+    }
+
     /// Waits until the connection was replaced, forgotten or closed. Cancel-safe.
     pub async fn ended(&self) {
         self.ended.cancelled().await;
     }
-}
 
-impl<R> Drop for Connection<R> {
-    fn drop(&mut self) {
+    /// Ends the connection, so that its peer can connect again. The consumer learns of that by then, or after the drop.
+    pub fn close(&self) {
         let mut state = self.shared.state.lock();
         let entry = state.peers.get_mut(&self.sender.peer().node);
         if let Some(entry) = entry.filter(|entry| entry.live.as_ref().is_some_and(|live| live.number == self.number)) {
@@ -344,6 +352,12 @@ impl<R> Drop for Connection<R> {
         }
         drop(state);
         self.shared.changed.notify_waiters();
+    }
+}
+
+impl<R> Drop for Connection<R> {
+    fn drop(&mut self) {
+        self.close();
     }
 }
 

@@ -1,0 +1,175 @@
+//! Carries the frames and transfers between two members, inside the connection of their hosts.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use blockraft_transport::bulk_inbox::BulkBudget;
+use blockraft_transport::connections::Connection;
+use blockraft_transport::limits::{BULK_HEADER_BYTES_MAX, FRAME_BYTES_MAX};
+use blockraft_transport::{Bulk, BulkError};
+use blockraft_types::NodeId;
+use bytes::Bytes;
+use parking_lot::Mutex;
+use tokio::sync::oneshot;
+use tokio::time::timeout;
+
+use crate::message::{ChannelId, Message, PREFIX_BYTES_MAX};
+use crate::window::Window;
+
+/// The sending side of a channel.
+#[derive(Debug)]
+pub(crate) struct Sender {
+    pub(crate) channel: ChannelId,
+    pub(crate) window: Arc<Window>,
+    transfers: Mutex<Transfers>,
+}
+
+#[derive(Debug, Default)]
+struct Transfers {
+    newest: u64,
+    /// The callers that wait to hear whether the peer has taken their transfer.
+    waiting: BTreeMap<u64, oneshot::Sender<bool>>,
+}
+
+/// The receiving side of a channel. Dropping it closes the channel.
+#[derive(Debug)]
+pub(crate) struct Receiver {
+    connection: Arc<Connection<Arc<Sender>>>,
+    pub(crate) sender: Arc<Sender>,
+    budget: BulkBudget,
+    /// The number and the first pieces of a frame.
+    arriving: Option<(u32, Vec<u8>)>,
+    /// The number and the header of a transfer that has yet to arrive.
+    long_header: Option<(u64, Bytes)>,
+}
+
+impl Sender {
+    pub(crate) fn new(channel: ChannelId, window: Arc<Window>) -> Self {
+        Self { channel, window, transfers: Mutex::default() }
+    }
+
+    /// Sends the frames of `connection` until it ends.
+    pub(crate) async fn send_frames(&self, connection: &Connection<Arc<Self>>) {
+        let sending = async {
+            let mut number = 0u32;
+            while let Some(frame) = connection.next_frame().await {
+                number = number.wrapping_add(1);
+                self.send_frame(number, &frame).await;
+            }
+        };
+        tokio::select! {
+            biased;
+            () = connection.ended() => {}
+            () = sending => {}
+        }
+    }
+
+    async fn send_frame(&self, number: u32, frame: &[u8]) {
+        let length = frame.len() as u32;
+        let pieces = frame.chunks(PIECE_BYTES_MAX).chain(frame.is_empty().then_some(frame));
+        for (offset, piece) in (0..).step_by(PIECE_BYTES_MAX).zip(pieces) {
+            let message = Message::Piece { channel: self.channel, frame: number, offset, length };
+            self.window.send(message.encode(piece)).await;
+        }
+    }
+
+    /// Sends a transfer, and waits until the member `peer` has it in its own queue.
+    pub(crate) async fn send_transfer(&self, peer: NodeId, Bulk { header, body }: Bulk) -> Result<(), BulkError> {
+        let channel = self.channel;
+        let (number, result) = self.transfers.lock().begin();
+        let has_long_header = BULK_HEADER_BYTES_MAX < PREFIX_BYTES_MAX + header.len();
+        let message = Message::Transfer { channel, number, has_long_header };
+        let header = if has_long_header {
+            self.send_to_host(peer, Message::LongHeader { channel, number }.encode(&[]), header).await?;
+            message.encode(&[])
+        } else {
+            message.encode(&header)
+        };
+        self.send_to_host(peer, header, body).await?;
+        match timeout(RESULT_TIMEOUT, result).await {
+            Ok(Ok(true)) => Ok(()),
+            Ok(Ok(false)) => Err(BulkError::Refused { peer }),
+            Ok(Err(_)) | Err(_) => Err(BulkError::Lost { peer }),
+        }
+    }
+
+    async fn send_to_host(&self, peer: NodeId, header: Bytes, body: Bytes) -> Result<(), BulkError> {
+        self.window.transport.bulk(self.window.host, Bulk { header, body }).await.map_err(|error| match error {
+            BulkError::Refused { .. } => BulkError::Refused { peer },
+            _ => BulkError::Lost { peer },
+        })
+    }
+
+    pub(crate) fn take_result(&self, number: u64, is_taken: bool) {
+        if let Some(caller) = self.transfers.lock().waiting.remove(&number) {
+            let _may_have_left = caller.send(is_taken);
+        }
+    }
+}
+
+impl Transfers {
+    fn begin(&mut self) -> (u64, oneshot::Receiver<bool>) {
+        let (caller, result) = oneshot::channel();
+        self.newest += 1;
+        self.waiting.retain(|_, caller| !caller.is_closed());
+        self.waiting.insert(self.newest, caller);
+        (self.newest, result)
+    }
+}
+
+impl Receiver {
+    pub(crate) const fn new(connection: Arc<Connection<Arc<Sender>>>, sender: Arc<Sender>, budget: BulkBudget) -> Self {
+        Self { connection, sender, budget, arriving: None, long_header: None }
+    }
+
+    /// Takes a piece of a frame of `length` bytes. A frame with a missing piece is dropped.
+    pub(crate) fn take_piece(&mut self, number: u32, offset: usize, length: usize, piece: Bytes) {
+        let arriving = self.arriving.take();
+        if offset == 0 && piece.len() == length {
+            return self.deliver(piece);
+        }
+        let mut bytes = match arriving {
+            _ if FRAME_BYTES_MAX < length => return,
+            _ if offset == 0 => Vec::with_capacity(length),
+            Some((begun, bytes)) if begun == number && bytes.len() == offset => bytes,
+            _ => return,
+        };
+        bytes.extend_from_slice(&piece);
+        if bytes.len() == length {
+            self.deliver(bytes.into());
+        } else if bytes.len() < length {
+            self.arriving = Some((number, bytes));
+        }
+    }
+
+    fn deliver(&self, frame: Bytes) {
+        // Waiting for this member would hold up all other groups.
+        let _dropped_if_full = self.connection.offer(frame);
+    }
+
+    pub(crate) fn take_long_header(&mut self, number: u64, header: Bytes) {
+        self.long_header = Some((number, header));
+    }
+
+    /// Queues a transfer for the member. `None` if its queue is full, or the long header is missing.
+    pub(crate) fn take_transfer(&mut self, number: u64, has_long_header: bool, mut transfer: Bulk) -> Option<()> {
+        if has_long_header {
+            transfer.header = self.long_header.take_if(|(of, _)| *of == number)?.1;
+        }
+        self.budget.try_admit(transfer.bytes())?.deliver(transfer);
+        Some(())
+    }
+}
+
+impl Drop for Receiver {
+    fn drop(&mut self) {
+        self.connection.close();
+    }
+}
+
+/// A `RaftNode` sends large appends in parts of 16 KiB, each of which fits into one piece.
+const PIECE_BYTES_MAX: usize = 17 << 10;
+
+/// The peer responds at once, so a result that takes longer was lost.
+const RESULT_TIMEOUT: Duration = Duration::from_secs(10);

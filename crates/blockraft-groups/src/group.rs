@@ -1,0 +1,106 @@
+//! The place of one group's member on a host.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use blockraft_raft::{App, Builder, RaftNode};
+use blockraft_transport::{Binding, Transport, TransportOpener};
+use blockraft_types::NodeId;
+use parking_lot::Mutex;
+use rand::SeedableRng;
+use rand::rngs::StdRng;
+use tokio_util::sync::DropGuard;
+use tracing::{Instrument, error_span};
+
+use crate::member::MemberTransport;
+use crate::registry::Registry;
+use crate::router::Router;
+
+/// The place of a member on a [`Host`](crate::Host): its directory and its transport. It serves for one start.
+///
+/// Call [`start`](Self::start). To wrap the member's transport, use the group as a [`TransportOpener`] instead.
+#[derive(Debug)]
+#[must_use]
+pub struct Group {
+    pub(crate) claim: Claim,
+    pub(crate) member: NodeId,
+    pub(crate) directory: PathBuf,
+    pub(crate) has_metrics: bool,
+}
+
+impl Group {
+    /// The directory for the member's log and all its other data. [`Host::delete`](crate::Host::delete) deletes it.
+    #[must_use]
+    pub fn directory(&self) -> &Path {
+        &self.directory
+    }
+
+    /// Makes [`start`](Self::start) report the member's metrics through the `metrics` facade, with the label `group`.
+    ///
+    /// Install the recorder first. This takes the member's one [observer](RaftNode::observe).
+    pub const fn with_metrics(mut self) -> Self {
+        self.has_metrics = true;
+        self
+    }
+
+    /// Starts the member with this group's transport. The events of its task are logged in a span with the field `group`.
+    ///
+    /// # Errors
+    /// As [`Builder::start`]. The builder must have the id that [`Host::group`](crate::Host::group) got.
+    pub async fn start<A: App>(self, builder: Builder<A>) -> Result<RaftNode<A>, blockraft_raft::Error> {
+        let name = self.claim.group.clone();
+        let has_metrics = self.has_metrics;
+        // At this level, a filter that keeps any of the events also keeps their span.
+        let span = error_span!(parent: None, "raft", group = name);
+        let spawn = |task| drop(tokio::spawn(Instrument::instrument(task, span.clone())));
+        let start = builder.transport(self).start_with(StdRng::from_os_rng(), spawn);
+        let node = start.instrument(span.clone()).await?;
+        if has_metrics {
+            blockraft_raft_metrics::connect_with_labels(&node, &[("group", &name)])?;
+        }
+        Ok(node)
+    }
+}
+
+impl TransportOpener for Group {
+    async fn open(self, binding: Binding) -> io::Result<Arc<dyn Transport>> {
+        let found = binding.peer().node;
+        if found != self.member {
+            let text = format!("member {found} got the place of member {}: use one id for both", self.member);
+            return Err(io::Error::new(io::ErrorKind::InvalidInput, text));
+        }
+        Ok(Arc::new(MemberTransport::open(self.claim, &binding)?))
+    }
+}
+
+/// What the handles of a host share with its groups. The host stops when the last of them is gone.
+#[derive(Debug)]
+pub(crate) struct SharedHost {
+    pub(crate) router: Arc<Router>,
+    pub(crate) registry: Registry,
+    pub(crate) claimed: Mutex<BTreeSet<String>>,
+    pub(crate) _stop: DropGuard,
+}
+
+/// The exclusive right to run, create or delete a group on a host.
+#[derive(Debug)]
+pub(crate) struct Claim {
+    pub(crate) host: Arc<SharedHost>,
+    pub(crate) group: String,
+}
+
+impl Claim {
+    /// `None` while the group has another claim.
+    pub(crate) fn take(host: &Arc<SharedHost>, group: &str) -> Option<Self> {
+        let is_free = host.claimed.lock().insert(group.to_owned());
+        is_free.then(|| Self { host: Arc::clone(host), group: group.to_owned() })
+    }
+}
+
+impl Drop for Claim {
+    fn drop(&mut self) {
+        self.host.claimed.lock().remove(&self.group);
+    }
+}

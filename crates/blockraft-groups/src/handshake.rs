@@ -1,0 +1,152 @@
+//! Opens channels: dials the peers that have an address and no channel, and responds to the dials of other hosts.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use blockraft_transport::connections::OpenError;
+use blockraft_transport::{IdentityRefusal, Peer, PeerAddress};
+use blockraft_types::NodeId;
+
+use crate::channel::{Receiver, Sender};
+use crate::message::{ChannelId, Identity, Message, Verdict};
+use crate::router::{Link, Member, Router, State};
+
+impl State {
+    pub(crate) fn dial_all(&mut self) {
+        for (group, member) in &mut self.members {
+            member.dial(group, &self.hosts, &self.links, &mut self.newest_channel);
+        }
+    }
+
+    pub(crate) fn take_dial(
+        &mut self,
+        router: &Arc<Router>,
+        host: NodeId,
+        mut channel: ChannelId,
+        group: String,
+        from: Peer,
+        to: NodeId,
+    ) -> Option<()> {
+        let link = self.links.get_mut(&host)?;
+        let verdict = match self.members.get_mut(&group) {
+            None => Verdict::NotRunning,
+            Some(member) if member.own.node != to => Verdict::OtherMember(member.own.node),
+            Some(member) if link.channels.contains_key(&channel) => Verdict::Accepted(Identity(member.own)),
+            Some(member) => match member.policy.admit(from) {
+                Err(reason) => Verdict::Refused(Identity(member.own), reason),
+                Ok(()) => {
+                    if member.open(router, link, channel, from, from.node).is_err() {
+                        // An earlier channel stays. If the dialler has lost that one, this reply makes it say so.
+                        channel = member.queues.connections.route(from.node)?.channel;
+                    }
+                    Verdict::Accepted(Identity(member.own))
+                }
+            },
+        };
+        link.window.tell(&Message::Reply { channel, group, verdict });
+        Some(())
+    }
+
+    pub(crate) fn take_reply(
+        &mut self,
+        router: &Arc<Router>,
+        host: NodeId,
+        channel: ChannelId,
+        group: &str,
+        verdict: Verdict,
+    ) -> Option<()> {
+        let link = self.links.get_mut(&host)?;
+        if let Some(member) = self.members.get_mut(group) {
+            member.take_reply(router, link, channel, verdict);
+        }
+        if matches!(verdict, Verdict::Accepted(_)) && !link.channels.contains_key(&channel) {
+            link.window.tell(&Message::Close { channel });
+        }
+        Some(())
+    }
+}
+
+impl Member {
+    pub(crate) fn dial(
+        &mut self,
+        group: &str,
+        hosts: &BTreeMap<PeerAddress, NodeId>,
+        links: &BTreeMap<NodeId, Link>,
+        newest_channel: &mut u64,
+    ) {
+        for (to, dial) in self.dials.iter_mut().filter(|(to, _)| self.queues.connections.connected(**to).is_none()) {
+            let Some((host, link)) = hosts.get(&dial.address).and_then(|host| links.get_key_value(host)) else {
+                continue;
+            };
+            // A repetition keeps the channel, so that a reply counts however long it takes.
+            dial.pending.take_if(|(dialled, _)| dialled != host);
+            let (_, channel) = *dial.pending.get_or_insert_with(|| {
+                *newest_channel = newest_channel.wrapping_add(1);
+                (*host, ChannelId(*newest_channel))
+            });
+            link.window.tell(&Message::Dial { channel, group: group.to_owned(), from: Identity(self.own), to: *to });
+        }
+    }
+
+    /// Does nothing unless the reply is for a pending dial.
+    fn take_reply(&mut self, router: &Arc<Router>, link: &mut Link, channel: ChannelId, verdict: Verdict) {
+        let pending = Some((link.window.host, channel));
+        let Some(to) = self.dials.iter().find(|(_, dial)| dial.pending == pending).map(|(to, _)| *to) else { return };
+        let failure = match verdict {
+            Verdict::Accepted(Identity(peer)) if peer.node == to && self.policy.admit(peer).is_ok() => {
+                let _another_channel_may_stay = self.open(router, link, channel, peer, self.own.node);
+                None
+            }
+            Verdict::Accepted(_) => Some("this node doesn't accept its process as that member".to_owned()),
+            Verdict::NotRunning => Some("its host doesn't run this group".to_owned()),
+            Verdict::OtherMember(other) => Some(format!("its host runs member {other} of this group")),
+            Verdict::Refused(Identity(by), reason) => {
+                self.report_refusal(by, reason);
+                Some(reason.connect_failure().to_owned())
+            }
+        };
+        if let Some(dial) = self.dials.get_mut(&to) {
+            dial.pending = None;
+            dial.failure = failure;
+        }
+    }
+
+    /// Uses a task of its own, because a removed member writes that to its disk.
+    fn report_refusal(&self, by: Peer, reason: IdentityRefusal) {
+        let policy = Arc::clone(&self.policy);
+        if reason != IdentityRefusal::Removed || policy.heeds_removal_by(by.node, by.incarnation) {
+            tokio::spawn(async move { policy.refused_by(by.node, reason) });
+        }
+    }
+
+    /// Connects `peer` in the place of any earlier process, and starts the task that sends to it.
+    fn open(
+        &mut self,
+        router: &Arc<Router>,
+        link: &mut Link,
+        channel: ChannelId,
+        peer: Peer,
+        dialler: NodeId,
+    ) -> Result<(), OpenError> {
+        let sender = Arc::new(Sender::new(channel, Arc::clone(&link.window)));
+        let connection = Arc::new(self.queues.connections.open(peer, dialler, Arc::clone(&sender))?);
+        let budget = self.queues.bulks.budget(peer);
+        link.channels.insert(channel, Receiver::new(Arc::clone(&connection), Arc::clone(&sender), budget));
+        if let Some(dial) = self.dials.get_mut(&peer.node) {
+            dial.failure = None;
+        }
+        let router = Arc::clone(router);
+        tokio::spawn(async move {
+            sender.send_frames(&connection).await;
+            let mut state = router.state.lock();
+            // The host may have connected again, and have repeated its dial for this channel.
+            if let Some(link) = state.links.get_mut(&sender.window.host)
+                && link.channels.get(&channel).is_some_and(|receiver| Arc::ptr_eq(&receiver.sender, &sender))
+            {
+                link.channels.remove(&channel);
+                link.window.tell(&Message::Close { channel });
+            }
+        });
+        Ok(())
+    }
+}

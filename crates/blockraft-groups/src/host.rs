@@ -1,0 +1,196 @@
+//! A process that runs members of many groups.
+
+use core::fmt;
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use blockraft_transport::{Binding, IdentityPolicy, IdentityRefusal, Peer, PeerAddress, TransportOpener};
+use blockraft_types::{BootNonce, Incarnation, NodeId};
+use parking_lot::Mutex;
+use tokio::task::spawn_blocking;
+use tokio_util::sync::CancellationToken;
+
+use crate::error::Error;
+use crate::group::{Claim, Group, SharedHost};
+use crate::registry::{Registry, check_name};
+use crate::router::{Router, State};
+
+/// The id of a host, above 0. It is unrelated to the ids of the members that the host runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[expect(clippy::exhaustive_structs, reason = "an id is one number")]
+pub struct HostId(pub u64);
+
+/// Runs at most one member of each group, and carries the traffic of all of them over one transport.
+///
+/// Clones are handles of the same host. It stops when its last handle is dropped and its last member has stopped.
+#[derive(Clone, Debug)]
+pub struct Host {
+    id: HostId,
+    address: PeerAddress,
+    shared: Arc<SharedHost>,
+    /// Simulations do without threads.
+    has_threads: bool,
+}
+
+impl Host {
+    /// Starts the host `id`, which the other hosts reach at `address`. `directory` is created if necessary.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`], [`Error::Directory`] or [`Error::Transport`].
+    ///
+    /// # Panics
+    /// Outside of a tokio runtime with time enabled.
+    pub async fn start(
+        id: HostId,
+        address: impl fmt::Display,
+        directory: impl Into<PathBuf>,
+        transport: impl TransportOpener,
+    ) -> Result<Self, Error> {
+        let address = parse_host(id, address)?;
+        let directory = directory.into();
+        let registry = on_thread(move || Registry::open(&directory)).await?;
+        let host = Self::start_on(id, address, registry, transport, BootNonce(rand::random())).await?;
+        Ok(Self { has_threads: true, ..host })
+    }
+
+    pub(crate) async fn start_on(
+        id: HostId,
+        address: PeerAddress,
+        registry: Registry,
+        transport: impl TransportOpener,
+        boot: BootNonce,
+    ) -> Result<Self, Error> {
+        let own = Peer { node: NodeId(id.0), incarnation: HOST_INCARNATION, boot };
+        let opened = transport.open(Binding::new(own, address.clone(), Arc::new(KeepRunningHost))).await;
+        let state = State { newest_channel: boot.0, ..State::default() };
+        let router = Arc::new(Router { transport: opened.map_err(Error::Transport)?, state: Mutex::new(state) });
+        let stop = CancellationToken::new();
+        let shared = SharedHost {
+            router: Arc::clone(&router),
+            registry,
+            claimed: Mutex::default(),
+            _stop: stop.clone().drop_guard(),
+        };
+        tokio::spawn(async move {
+            stop.run_until_cancelled(router.run()).await;
+            router.close().await;
+        });
+        Ok(Self { id, address, shared: Arc::new(shared), has_threads: false })
+    }
+
+    /// Connects to the host `id`, or changes its address. A program can pass all hosts, this one included.
+    ///
+    /// Members are listed with the addresses of their hosts, spelled as in this call.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`], also if another host has the address.
+    pub fn add_host(&self, id: HostId, address: impl fmt::Display) -> Result<(), Error> {
+        let address = parse_host(id, address)?;
+        let host = NodeId(id.0);
+        let router = &self.shared.router;
+        let mut state = router.state.lock();
+        let owner = if address == self.address { Some(NodeId(self.id.0)) } else { state.hosts.get(&address).copied() };
+        match owner {
+            Some(owner) if owner == host => Ok(()),
+            Some(owner) => Err(Error::Invalid(format!("host {owner} has the address {address}: give each its own"))),
+            None if id == self.id => Err(Error::Invalid(format!("this host is at {}, not {address}", self.address))),
+            None => {
+                state.hosts.retain(|_, known| *known != host);
+                state.hosts.insert(address.clone(), host);
+                router.transport.set_peer(host, Some(address));
+                Ok(())
+            }
+        }
+    }
+
+    /// Disconnects from the host `id`, and stops dialling it. That host can still connect to this one.
+    pub fn remove_host(&self, id: HostId) {
+        let router = &self.shared.router;
+        let mut state = router.state.lock();
+        state.hosts.retain(|_, known| known.0 != id.0);
+        router.transport.set_peer(NodeId(id.0), None);
+    }
+
+    /// Prepares the start of `member` of the group `name`, and stores that member on this host if it is new.
+    ///
+    /// A name has 1 to 100 lower-case ASCII letters, digits, `-`, `_` or `.`.
+    ///
+    /// # Errors
+    /// [`Error::Deleted`] unless `member` is higher than the last deleted member of the group, so a deleted group can't
+    /// bootstrap again. Also [`Error::Invalid`], [`Error::InUse`], [`Error::OtherMember`] and [`Error::Directory`].
+    pub async fn group(&self, name: &str, member: NodeId) -> Result<Group, Error> {
+        if member.0 == 0 {
+            return Err(Error::Invalid("a member's id must be above 0".to_owned()));
+        }
+        self.with_claim(name, move |claim| {
+            let directory = claim.host.registry.add(&claim.group, member)?;
+            Ok(Group { claim, member, directory, has_metrics: false })
+        })
+        .await
+    }
+
+    /// The names of the stored groups, each with its member's id. Start them again after a restart.
+    #[must_use]
+    pub fn groups(&self) -> Vec<(String, NodeId)> {
+        self.shared.registry.members()
+    }
+
+    /// **Deletes all data of the group `name` on this host**, and records that for ever. The call can be repeated.
+    ///
+    /// If the group continues on other hosts, remove this member from it first. If it doesn't, delete it on every host.
+    ///
+    /// # Errors
+    /// [`Error::InUse`] until the member has stopped, [`Error::Invalid`] for an unknown name, or [`Error::Directory`].
+    pub async fn delete(&self, name: &str) -> Result<(), Error> {
+        self.with_claim(name, |claim| claim.host.registry.delete(&claim.group)).await
+    }
+
+    /// Closes the transport, which frees the host's address. Shut the members down first, or they stop with a failure.
+    ///
+    /// The directory is free once all handles of the host are dropped too.
+    pub async fn shutdown(self) {
+        self.shared.router.close().await;
+    }
+
+    /// The claim lasts until `work` has ended, even if the caller has left.
+    async fn with_claim<T: Send + 'static>(
+        &self,
+        name: &str,
+        work: impl FnOnce(Claim) -> Result<T, Error> + Send + 'static,
+    ) -> Result<T, Error> {
+        check_name(name)?;
+        let claim = Claim::take(&self.shared, name).ok_or_else(|| Error::InUse { group: name.to_owned() })?;
+        if self.has_threads { on_thread(|| work(claim)).await } else { work(claim) }
+    }
+}
+
+async fn on_thread<T: Send + 'static>(work: impl FnOnce() -> Result<T, Error> + Send + 'static) -> Result<T, Error> {
+    let interrupted = |error| Err(Error::Directory { path: PathBuf::new(), source: io::Error::other(error) });
+    spawn_blocking(work).await.unwrap_or_else(interrupted)
+}
+
+fn parse_host(id: HostId, address: impl fmt::Display) -> Result<PeerAddress, Error> {
+    if id.0 == 0 {
+        return Err(Error::Invalid("a host's id must be above 0".to_owned()));
+    }
+    address.to_string().trim().parse().map_err(|error| Error::Invalid(format!("the address of host {}: {error}", id.0)))
+}
+
+/// Admits every host, since the members check each other. A second process with a running host's id would take the
+/// connections of all its groups, so it is refused if the transport can tell it from a restart.
+#[derive(Debug)]
+struct KeepRunningHost;
+
+impl IdentityPolicy for KeepRunningHost {
+    fn admit(&self, _host: Peer) -> Result<(), IdentityRefusal> {
+        Ok(())
+    }
+
+    fn admit_beside(&self, _newcomer: Peer, _running: Peer) -> Result<(), IdentityRefusal> {
+        Err(IdentityRefusal::Superseded)
+    }
+}
+
+/// A host has no data that its peers rely on, so one with a new disk may keep its id.
+const HOST_INCARNATION: Incarnation = Incarnation::from_bytes(*b"blockraft host 1");

@@ -1,0 +1,139 @@
+//! The transport of one member: its channels to the other members of its group.
+
+use std::io;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use blockraft_transport::ConnectFailure;
+use blockraft_transport::bulk_inbox::BulkInbox;
+use blockraft_transport::connections::{ConnectionLimits, Connections};
+use blockraft_transport::{
+    Binding, Bulk, BulkError, CertificateEnds, Incoming, Peer, PeerAddress, PeerStatus, Probe, SendError, Transport,
+};
+use blockraft_types::NodeId;
+use bytes::Bytes;
+use parking_lot::Mutex;
+
+use crate::channel::Sender;
+use crate::group::Claim;
+use crate::router::{Dial, Member, Queues, Router, State};
+
+#[derive(Debug)]
+pub(crate) struct MemberTransport {
+    router: Arc<Router>,
+    queues: Arc<Queues>,
+    /// `None` once closed. Another member of the group may then run on this host.
+    claim: Mutex<Option<Claim>>,
+}
+
+impl MemberTransport {
+    pub(crate) fn open(claim: Claim, binding: &Binding) -> io::Result<Self> {
+        let own = binding.peer();
+        let connections = Connections::new(own.node, ConnectionLimits::default());
+        let queues = Arc::new(Queues { connections, bulks: BulkInbox::new(UNREAD_BULK_BYTES_MAX) });
+        let member = Member { own, policy: binding.policy(), queues: Arc::clone(&queues), dials: [].into() };
+        let router = Arc::clone(&claim.host.router);
+        let mut state = router.state.lock();
+        if state.is_closed {
+            return Err(io::Error::other("the host has stopped"));
+        }
+        state.members.insert(claim.group.clone(), member);
+        drop(state);
+        Ok(Self { router, queues, claim: Mutex::new(Some(claim)) })
+    }
+
+    /// Calls `change` with the host's state and the group's name, unless this transport is closed.
+    fn with_state<T>(&self, change: impl FnOnce(&mut State, &str) -> Option<T>) -> Option<T> {
+        let claim = self.claim.lock();
+        change(&mut self.router.state.lock(), &claim.as_ref()?.group)
+    }
+
+    fn leave(&self) {
+        if let Some(claim) = self.claim.lock().take() {
+            self.router.state.lock().members.remove(&claim.group);
+        }
+    }
+}
+
+#[async_trait]
+impl Transport for MemberTransport {
+    fn send(&self, to: NodeId, frame: Bytes) -> Result<(), SendError> {
+        self.queues.connections.send(to, frame)
+    }
+
+    async fn bulk(&self, to: NodeId, transfer: Bulk) -> Result<(), BulkError> {
+        let send = |sender: Arc<Sender>, transfer| async move { sender.send_transfer(to, transfer).await };
+        self.queues.connections.carry_bulk(to, transfer, send).await
+    }
+
+    async fn receive(&self) -> Option<Incoming> {
+        self.queues.connections.receive().await
+    }
+
+    async fn receive_bulk(&self) -> Option<(Peer, Bulk)> {
+        self.queues.bulks.receive().await
+    }
+
+    fn set_peer(&self, node: NodeId, address: Option<PeerAddress>) {
+        self.with_state(|state, group| {
+            let member = state.members.get_mut(group)?;
+            self.queues.connections.set_address(node, address.clone());
+            let Some(address) = address else { return member.dials.remove(&node).map(drop) };
+            if member.dials.get(&node).is_none_or(|dial| dial.address != address) {
+                member.dials.insert(node, Dial { address, pending: None, failure: None });
+                member.dial(group, &state.hosts, &state.links, &mut state.newest_channel);
+            }
+            Some(())
+        });
+    }
+
+    fn peers(&self) -> Vec<PeerStatus> {
+        let hosts = self.router.transport.peers();
+        let path = |sender: Arc<Sender>| hosts.iter().find(|host| host.node == sender.window.host)?.path;
+        let peers = self.queues.connections.peers().into_iter();
+        peers.map(|(status, sender)| PeerStatus { path: sender.and_then(path), ..status }).collect()
+    }
+
+    fn connect_failure(&self, peer: NodeId) -> Option<String> {
+        if self.queues.connections.connected(peer).is_some() {
+            return None;
+        }
+        self.with_state(|state, group| {
+            let dial = state.members.get(group)?.dials.get(&peer)?;
+            match state.hosts.get(&dial.address) {
+                None => Some(UNKNOWN_ADDRESS.to_owned()),
+                Some(host) if state.links.contains_key(host) => dial.failure.clone(),
+                Some(host) => self.router.transport.connect_failure(*host),
+            }
+        })
+    }
+
+    /// Knows the members that have a channel to this one.
+    async fn probe(&self, address: &PeerAddress) -> Probe {
+        let host = self.router.state.lock().hosts.get(address).copied();
+        let Some(host) = host else { return Probe::Failed(ConnectFailure::Other(UNKNOWN_ADDRESS.to_owned())) };
+        let mut peers = self.queues.connections.peers().into_iter();
+        let found = peers
+            .find_map(|(status, sender)| status.connected.filter(|_| sender.is_some_and(|to| to.window.host == host)));
+        found.map_or(Probe::Unsupported, |Peer { node, incarnation, .. }| Probe::Reached { node, incarnation })
+    }
+
+    fn certificate_ends(&self) -> Option<CertificateEnds> {
+        self.router.transport.certificate_ends()
+    }
+
+    async fn close(&self) {
+        self.leave();
+    }
+}
+
+impl Drop for MemberTransport {
+    fn drop(&mut self) {
+        self.leave();
+    }
+}
+
+const UNKNOWN_ADDRESS: &str = "no other host has its address: correct the address, or call `Host::add_host`";
+
+/// Twice the bytes that a peer has in flight.
+const UNREAD_BULK_BYTES_MAX: u32 = 16 << 20;

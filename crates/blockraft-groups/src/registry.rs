@@ -1,0 +1,154 @@
+//! Records which members a host stores, and which it has deleted. The records are the names of directories.
+//!
+//! ```text
+//! group-NAME-member-ID/     the member's data
+//! group-NAME-deleted-ID/    empty; the group can return only with a higher id
+//! lock
+//! ```
+//!
+//! A deletion is one rename, so a crash leaves either the whole member or its tombstone. All methods block.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File, TryLockError};
+use std::io;
+use std::path::{Path, PathBuf};
+
+use blockraft_peers::durable_file;
+use blockraft_types::NodeId;
+use parking_lot::Mutex;
+
+use crate::error::Error;
+
+#[derive(Debug)]
+pub(crate) struct Registry {
+    root: PathBuf,
+    records: Mutex<BTreeMap<String, Record>>,
+    _lock: File,
+}
+
+/// What a host knows about one group.
+#[derive(Clone, Copy, Debug, Default)]
+struct Record {
+    stored: Option<NodeId>,
+    deleted: Option<NodeId>,
+}
+
+impl Registry {
+    /// Creates the directory if necessary, locks it, and finishes interrupted deletions.
+    pub(crate) fn open(root: &Path) -> Result<Self, Error> {
+        Self::load(root).map_err(|source| Error::Directory { path: root.to_owned(), source })
+    }
+
+    fn load(root: &Path) -> io::Result<Self> {
+        let root = std::path::absolute(root)?;
+        create_directory(&root)?;
+        let lock = File::options().append(true).create(true).open(root.join("lock"))?;
+        lock.try_lock().map_err(|error| match error {
+            TryLockError::WouldBlock => io::Error::other("a running host or member uses it"),
+            TryLockError::Error(error) => error,
+        })?;
+        // A killed process may have left a rename that a power cut would still undo.
+        File::open(&root)?.sync_all()?;
+        let mut records = BTreeMap::<String, Record>::new();
+        for entry in fs::read_dir(&root)? {
+            let path = entry?.path();
+            let Some((group, kind, id)) = path.file_name().and_then(|name| parse(name.to_str()?)) else { continue };
+            let record = records.entry(group.to_owned()).or_default();
+            if kind == DELETED {
+                record.deleted = record.deleted.max(Some(id));
+                remove_contents(&path)?;
+            } else if record.stored.replace(id).is_some() {
+                return Err(io::Error::other(format!("it has two members of the group `{group}`: move one away")));
+            }
+        }
+        Ok(Self { root, records: Mutex::new(records), _lock: lock })
+    }
+
+    pub(crate) fn members(&self) -> Vec<(String, NodeId)> {
+        let records = self.records.lock();
+        records.iter().filter_map(|(group, record)| Some((group.clone(), record.stored?))).collect()
+    }
+
+    /// Returns the directory of a member, which is created if the member is new. The caller has claimed the group.
+    pub(crate) fn add(&self, group: &str, id: NodeId) -> Result<PathBuf, Error> {
+        let path = self.path(group, MEMBER, id);
+        match self.record(group) {
+            Record { deleted: Some(deleted), .. } if id <= deleted => {
+                return Err(Error::Deleted { group: group.to_owned(), deleted });
+            }
+            Record { stored: Some(stored), .. } if stored != id => {
+                return Err(Error::OtherMember { group: group.to_owned(), stored });
+            }
+            _ => create_directory(&path).map_err(|source| self.failed(source))?,
+        }
+        self.records.lock().entry(group.to_owned()).or_default().stored = Some(id);
+        Ok(path)
+    }
+
+    /// Deletes the stored member, or finishes its deletion. The caller has claimed the group.
+    pub(crate) fn delete(&self, group: &str) -> Result<(), Error> {
+        let Record { stored, deleted } = self.record(group);
+        let unknown = || Error::Invalid(format!("this host has never stored the group `{group}`: check the name"));
+        let id = stored.or(deleted).ok_or_else(unknown)?;
+        let tombstone = self.path(group, DELETED, id);
+        if stored.is_some() {
+            fs::rename(self.path(group, MEMBER, id), &tombstone).map_err(|source| self.failed(source))?;
+            self.records.lock().insert(group.to_owned(), Record { stored: None, deleted: deleted.max(stored) });
+        }
+        let finished =
+            File::open(&self.root).and_then(|root| root.sync_all()).and_then(|()| remove_contents(&tombstone));
+        finished.map_err(|source| self.failed(source))?;
+        if let Some(earlier) = deleted.filter(|earlier| *earlier < id) {
+            let _harmless_if_it_stays = fs::remove_dir(self.path(group, DELETED, earlier));
+        }
+        Ok(())
+    }
+
+    fn record(&self, group: &str) -> Record {
+        self.records.lock().get(group).copied().unwrap_or_default()
+    }
+
+    fn path(&self, group: &str, kind: &str, id: NodeId) -> PathBuf {
+        self.root.join(format!("group-{group}-{kind}-{}", id.0))
+    }
+
+    fn failed(&self, source: io::Error) -> Error {
+        Error::Directory { path: self.root.clone(), source }
+    }
+}
+
+/// Checks that a name is safe as a part of a file name everywhere, also where case doesn't count.
+pub(crate) fn check_name(group: &str) -> Result<(), Error> {
+    let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b"-_.".contains(&byte);
+    if (1..=NAME_BYTES_MAX).contains(&group.len()) && group.bytes().all(is_allowed) {
+        return Ok(());
+    }
+    let rule = "lower-case letters, digits, `-`, `_` or `.`";
+    Err(Error::Invalid(format!("{group:?} can't name a group: use 1 to {NAME_BYTES_MAX} {rule}")))
+}
+
+/// The group, the kind and the id, if [`Registry::path`] makes this name. A copy such as `…-member-1.old` is no record.
+fn parse(name: &str) -> Option<(&str, &str, NodeId)> {
+    let (rest, digits) = name.strip_prefix("group-")?.rsplit_once('-')?;
+    let (group, kind) = rest.rsplit_once('-')?;
+    let id = digits.parse::<u64>().ok().filter(|id| id.to_string() == digits)?;
+    ([MEMBER, DELETED].contains(&kind) && check_name(group).is_ok()).then_some((group, kind, NodeId(id)))
+}
+
+fn create_directory(path: &Path) -> io::Result<()> {
+    let _ = durable_file::remove;
+    fs::create_dir_all(path)
+}
+
+fn remove_contents(directory: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(directory)? {
+        let entry = entry?;
+        if entry.file_type()?.is_dir() { fs::remove_dir_all(entry.path())? } else { fs::remove_file(entry.path())? }
+    }
+    Ok(())
+}
+
+const MEMBER: &str = "member";
+const DELETED: &str = "deleted";
+
+const NAME_BYTES_MAX: usize = 100;

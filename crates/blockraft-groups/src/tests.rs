@@ -1,0 +1,10 @@
+//! Tests of whole hosts.
+
+mod fairness;
+mod formats;
+mod hosts;
+mod journal;
+mod line;
+mod losses;
+mod simulation;
+mod suites;

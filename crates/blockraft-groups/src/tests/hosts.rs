@@ -1,0 +1,190 @@
+//! The public API of a host: its directory, deletions, wrong input, metrics and logs.
+
+use std::fs;
+use std::io::{self, Write};
+use std::path::Path;
+use std::sync::Arc;
+
+use blockraft_log_file::FileLog;
+use blockraft_raft::{ErrorKind, RaftNode};
+use blockraft_transport::Network;
+use blockraft_types::NodeId;
+use metrics_exporter_prometheus::PrometheusBuilder;
+use parking_lot::Mutex;
+use tempfile::TempDir;
+
+use crate::error::Error;
+use crate::host::{Host, HostId};
+use crate::tests::journal::{Journal, member};
+use crate::tests::line::address;
+
+async fn start(directory: &Path) -> Result<Host, Error> {
+    Host::start(HostId(1), address(HostId(1)), directory, Network::new()).await
+}
+
+fn names(directory: &Path) -> Vec<String> {
+    let entries = fs::read_dir(directory).unwrap();
+    let mut names = Vec::from_iter(entries.map(|entry| entry.unwrap().file_name().into_string().unwrap()));
+    names.sort();
+    names
+}
+
+/// Starts two hosts, and on them the groups that they store, or else `new`.
+async fn start_on_disk(root: &Path, new: &[&str]) -> Vec<(Host, Vec<RaftNode<Journal>>)> {
+    let network = Network::new();
+    let mut hosts = Vec::new();
+    for id in [1, 2] {
+        let directory = root.join(format!("a/new/directory-{id}"));
+        let host = Host::start(HostId(id), address(HostId(id)), directory, network.clone()).await.unwrap();
+        let mut nodes = Vec::new();
+        for other in [HostId(1), HostId(2)] {
+            host.add_host(other, address(other)).unwrap();
+        }
+        for (name, id) in host.groups().into_iter().chain(new.iter().map(|name| ((*name).to_owned(), NodeId(id)))) {
+            let group = host.group(&name, id).await.unwrap();
+            let builder = member(id.0, 2).on_disk(group.directory(), FileLog::opener());
+            nodes.push(group.start(builder).await.unwrap());
+        }
+        hosts.push((host, nodes));
+    }
+    hosts
+}
+
+#[tokio::test]
+async fn durable_groups_return_after_a_restart_except_a_deleted_one() {
+    let root = TempDir::new().unwrap();
+    let hosts = start_on_disk(root.path(), &["a", "b", "c"]).await;
+    for (node, text) in hosts[0].1.iter().zip(["in a", "in b", "in c"]) {
+        node.append_entry(text.to_owned()).await.unwrap();
+    }
+    for (host, nodes) in hosts {
+        assert!(matches!(host.delete("b").await, Err(Error::InUse { .. })));
+        for node in &nodes {
+            node.shutdown().await;
+        }
+        host.delete("b").await.unwrap();
+        host.shutdown().await;
+    }
+
+    for (id, (host, nodes)) in (1..).map(NodeId).zip(&start_on_disk(root.path(), &[]).await) {
+        assert_eq!(host.groups(), [("a".to_owned(), id), ("c".to_owned(), id)]);
+        for (node, text) in nodes.iter().zip(["in a", "in c"]) {
+            assert_eq!(node.read(|journal| journal.0.clone()).await.unwrap(), [text]);
+        }
+        assert!(matches!(host.group("b", id).await, Err(Error::Deleted { deleted, .. }) if deleted == id));
+    }
+}
+
+#[tokio::test]
+async fn a_group_returns_only_with_a_higher_id_and_keeps_one_tombstone() {
+    let root = TempDir::new().unwrap();
+    let host = start(root.path()).await.unwrap();
+    for id in [3, 7] {
+        let group = host.group("x-member-1", NodeId(id)).await.unwrap();
+        fs::create_dir(group.directory().join("log")).unwrap();
+        fs::write(group.directory().join("log/entries"), "data").unwrap();
+        assert!(matches!(host.group("x-member-1", NodeId(id)).await, Err(Error::InUse { .. })));
+        drop(group);
+        assert!(matches!(host.group("x-member-1", NodeId(id + 1)).await, Err(Error::OtherMember { .. })));
+        host.delete("x-member-1").await.unwrap();
+        host.delete("x-member-1").await.unwrap();
+        for old in 1..=id {
+            assert!(matches!(host.group("x-member-1", NodeId(old)).await, Err(Error::Deleted { .. })));
+        }
+    }
+    assert_eq!(names(root.path()), ["group-x-member-1-deleted-7", "lock"]);
+    assert_eq!(names(&root.path().join("group-x-member-1-deleted-7")), [""; 0]);
+}
+
+#[tokio::test]
+async fn a_start_finishes_an_interrupted_deletion_and_touches_nothing_else() {
+    let root = TempDir::new().unwrap();
+    let kept = ["group-a-member-9", "group-b-deleted-2.old", "group-b-deleted-02", "group-B-deleted-2", "lost+found"];
+    for name in kept.iter().chain(&["group-a-deleted-2", "group-a-deleted-5"]) {
+        fs::create_dir(root.path().join(name)).unwrap();
+        fs::write(root.path().join(name).join("data"), "data").unwrap();
+    }
+    let host = start(root.path()).await.unwrap();
+    assert_eq!(host.groups(), [("a".to_owned(), NodeId(9))]);
+    assert_eq!(names(&root.path().join("group-a-deleted-5")), [""; 0]);
+    assert!(kept.iter().all(|name| names(&root.path().join(name)) == ["data"]));
+    assert!(matches!(host.group("a", NodeId(4)).await, Err(Error::Deleted { deleted: NodeId(5), .. })));
+}
+
+#[tokio::test]
+async fn wrong_input_is_refused_with_advice_and_leaves_no_trace() {
+    let root = TempDir::new().unwrap();
+    let host = start(root.path()).await.unwrap();
+    for name in ["", "Upper", "a/b", "..\\b", "a b", "ä", &"a".repeat(101)] {
+        assert!(host.group(name, NodeId(1)).await.unwrap_err().to_string().contains("use 1 to 100 lower-case"));
+        assert!(matches!(host.delete(name).await, Err(Error::Invalid(_))));
+    }
+    assert!(matches!(host.group("a", NodeId(0)).await, Err(Error::Invalid(_))));
+    assert!(host.delete("unknown").await.unwrap_err().to_string().contains("check the name"));
+    assert_eq!(names(root.path()), ["lock"]);
+
+    host.add_host(HostId(2), " b:7000 ").unwrap();
+    for (id, address) in [(0, "c:7000"), (3, "no port"), (3, "b:7000"), (3, "host-1:7000"), (1, "c:7000")] {
+        assert!(matches!(host.add_host(HostId(id), address), Err(Error::Invalid(_))), "{id}={address}");
+    }
+    host.remove_host(HostId(2));
+    host.add_host(HostId(3), "b:7000").unwrap();
+
+    assert!(format!("{:?}", start(root.path()).await.unwrap_err()).ends_with("a running host or member uses it"));
+    let other_id = host.group("a", NodeId(2)).await.unwrap().start(member(1, 1)).await.unwrap_err();
+    assert!(other_id.to_string().contains("use one id for both"), "{other_id}");
+}
+
+#[tokio::test]
+async fn a_host_lasts_as_long_as_its_members_and_its_shutdown_stops_them() {
+    let root = TempDir::new().unwrap();
+    let host = start(root.path()).await.unwrap();
+    let node = host.group("a", NodeId(1)).await.unwrap().start(member(1, 1)).await.unwrap();
+    drop(host);
+    node.append_entry("without a handle".to_owned()).await.unwrap();
+    node.shutdown().await;
+
+    let host = start(root.path()).await.unwrap();
+    let node = host.group("a", NodeId(1)).await.unwrap().start(member(1, 1)).await.unwrap();
+    let late = host.group("b", NodeId(1)).await.unwrap();
+    host.shutdown().await;
+    assert_eq!(node.stopped().await.kind(), ErrorKind::Failed);
+    assert!(late.start(member(1, 1)).await.unwrap_err().to_string().ends_with("the host has stopped"));
+}
+
+#[derive(Clone, Default)]
+struct Log(Arc<Mutex<Vec<u8>>>);
+
+impl Write for Log {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.lock().write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+#[tokio::test]
+async fn metrics_and_log_events_name_their_group() {
+    let recorder = PrometheusBuilder::new().build_recorder();
+    let _recording = metrics::set_default_local_recorder(&recorder);
+    let log = Log::default();
+    let writer = log.clone();
+    let subscriber = tracing_subscriber::fmt().with_ansi(false).with_writer(move || writer.clone());
+    let _logging = tracing::subscriber::set_default(subscriber.finish());
+
+    let root = TempDir::new().unwrap();
+    let host = start(root.path()).await.unwrap();
+    for (name, writes) in [("a", 1), ("b", 2)] {
+        let node = host.group(name, NodeId(1)).await.unwrap().with_metrics().start(member(1, 1)).await.unwrap();
+        for _ in 0..writes {
+            node.append_entry(String::new()).await.unwrap();
+        }
+        let series = format!("blockraft_requests_total{{group=\"{name}\",kind=\"write\",outcome=\"ok\"}} {writes}");
+        assert!(recorder.handle().render().contains(&series), "{}", recorder.handle().render());
+        let log = String::from_utf8(log.0.lock().clone()).unwrap();
+        let span = format!("raft{{group=\"{name}\"}}");
+        assert!(log.lines().any(|line| line.contains(&span) && line.contains("became_leader")), "{log}");
+    }
+}

@@ -1,0 +1,155 @@
+//! Channels over a transport that loses, repeats and reorders frames, and the identity checks of a channel.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use blockraft_transport::{
+    Binding, Faults, IdentityPolicy, IdentityRefusal, Incoming, Network, Peer, Probe, Transport, TransportOpener,
+};
+use blockraft_types::NodeId;
+use bytes::Bytes;
+use tempfile::TempDir;
+use tokio::sync::mpsc;
+use tokio::time::timeout;
+
+use crate::host::{Host, HostId};
+use crate::tests::line::{LAN, address, open, peer, start_host};
+
+async fn two_hosts(network: &Network, directory: &TempDir) -> [Host; 2] {
+    let (one, _) = start_host(network, directory.path(), HostId(1), LAN, 1 << 32).await;
+    let (two, _) = start_host(network, directory.path(), HostId(2), LAN, 2 << 32).await;
+    [one, two]
+}
+
+/// All events, until there are none for two seconds.
+async fn events(transport: &dyn Transport) -> Vec<Incoming> {
+    let mut events = Vec::new();
+    while let Ok(event) = timeout(Duration::from_secs(2), transport.receive()).await {
+        events.push(event.unwrap());
+    }
+    events
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_frame_arrives_whole_or_not_at_all_and_never_in_another_group() {
+    let network = Network::new();
+    let directory = TempDir::new().unwrap();
+    let (one, line) = start_host(&network, directory.path(), HostId(1), LAN, 1 << 32).await;
+    let (two, _) = start_host(&network, directory.path(), HostId(2), LAN, 2 << 32).await;
+    let mut groups = Vec::new();
+    for name in ["a", "b"] {
+        let sender = open(&one, name, 1).await;
+        let receiver = open(&two, name, 2).await;
+        sender.set_peer(NodeId(2), Some(address(HostId(2))));
+        assert_eq!(events(&*receiver).await, [Incoming::Connected(peer(1))]);
+        groups.push((sender, receiver));
+    }
+    line.faulty.set_faults(Faults {
+        frames_dropped_per_mille: 150,
+        frames_duplicated_per_mille: 100,
+        frames_delayed_per_mille: 150,
+        ..Faults::default()
+    });
+    let frame = |number: u8| Bytes::from(vec![number; 40_000]);
+    for number in 0..200 {
+        groups[usize::from(number % 2)].0.send(NodeId(2), frame(number)).unwrap();
+    }
+    for (parity, (_, receiver)) in (0..).zip(&groups) {
+        let arrived = events(&**receiver).await;
+        assert!((5..90).contains(&arrived.len()), "{} of 100 frames arrived", arrived.len());
+        for event in arrived {
+            let Incoming::Message { frame: found, .. } = event else { panic!("{event:?}") };
+            assert!(found == frame(found[0]) && found[0] % 2 == parity, "a frame was spliced or misrouted");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_member_that_restarts_during_a_partition_is_connected_again() {
+    // The dialler of the lost channel matters, because the dial of the lower id wins.
+    for (first_dialler, second_dialler) in [(0, 0), (0, 1), (1, 0), (1, 1)] {
+        let network = Network::new();
+        let directory = TempDir::new().unwrap();
+        let hosts = two_hosts(&network, &directory).await;
+        let mut members = [open(&hosts[0], "a", 1).await, open(&hosts[1], "a", 2).await];
+        let dial = |members: &[Arc<dyn Transport>; 2], from: usize| {
+            let to = 2 - from as u64;
+            members[from].set_peer(NodeId(to), Some(address(HostId(to))));
+        };
+        dial(&members, first_dialler);
+        assert_eq!(events(&*members[0]).await, [Incoming::Connected(peer(2))]);
+
+        network.cut(NodeId(2), NodeId(1));
+        members[1].close().await;
+        assert_eq!(events(&*members[0]).await, []);
+        members[1] = open(&hosts[1], "a", 2).await;
+        network.heal(NodeId(2), NodeId(1));
+        dial(&members, second_dialler);
+        if second_dialler == 0 {
+            members[0].send(NodeId(2), "finds the channel closed".into()).unwrap();
+        }
+        let expected = [Incoming::Disconnected(NodeId(2)), Incoming::Connected(peer(2))];
+        assert!(events(&*members[0]).await.ends_with(&expected), "{first_dialler}, {second_dialler}");
+        members[1].send(NodeId(1), "again".into()).unwrap();
+        assert_eq!(events(&*members[0]).await, [Incoming::Message { from: peer(2), frame: "again".into() }]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_dial_says_what_is_wrong() {
+    let network = Network::new();
+    let directory = TempDir::new().unwrap();
+    let [one, two] = two_hosts(&network, &directory).await;
+    let dialler = open(&one, "a", 1).await;
+    let failure = async |to: u64, host: u64| {
+        dialler.set_peer(NodeId(to), Some(address(HostId(host))));
+        assert_eq!(events(&*dialler).await, []);
+        dialler.connect_error(NodeId(to)).unwrap().to_string()
+    };
+    assert!(failure(2, 9).await.contains("`Host::add_host`"));
+    assert_eq!(failure(2, 2).await, "its host doesn't run this group");
+    let _other = open(&two, "a", 3).await;
+    assert_eq!(failure(2, 2).await, "its host runs member 3 of this group");
+
+    dialler.set_peer(NodeId(3), Some(address(HostId(2))));
+    assert_eq!(events(&*dialler).await, [Incoming::Connected(peer(3))]);
+    assert_eq!(dialler.connect_error(NodeId(3)), None);
+    let reached = Probe::Reached { node: NodeId(3), incarnation: peer(3).incarnation };
+    assert_eq!(dialler.probe(&address(HostId(2))).await, reached);
+    assert!(matches!(dialler.probe(&address(HostId(9))).await, Probe::Failed(_)));
+}
+
+/// Refuses every peer for a reason, or none, and passes on the refusals that it gets.
+#[derive(Debug)]
+struct Policy(Option<IdentityRefusal>, mpsc::UnboundedSender<(NodeId, IdentityRefusal)>);
+
+impl IdentityPolicy for Policy {
+    fn admit(&self, _peer: Peer) -> Result<(), IdentityRefusal> {
+        self.0.map_or(Ok(()), Err)
+    }
+
+    fn refused_by(&self, node: NodeId, reason: IdentityRefusal) {
+        self.1.send((node, reason)).unwrap();
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn both_ends_ask_their_policy_and_only_the_dialler_learns_of_a_refusal() {
+    for reason in [IdentityRefusal::OtherIncarnation, IdentityRefusal::Removed, IdentityRefusal::Superseded] {
+        for refuser in [1, 2] {
+            let network = Network::new();
+            let directory = TempDir::new().unwrap();
+            let (reports, mut refusals) = mpsc::unbounded_channel();
+            let mut members = Vec::new();
+            for (id, host) in (1..).zip(two_hosts(&network, &directory).await) {
+                let policy = Arc::new(Policy((id == refuser).then_some(reason), reports.clone()));
+                let group = host.group("a", NodeId(id)).await.unwrap();
+                members.push(group.open(Binding::new(peer(id), address(HostId(id)), policy)).await.unwrap());
+            }
+            members[0].set_peer(NodeId(2), Some(address(HostId(2))));
+            assert_eq!(events(&*members[0]).await, []);
+            assert_eq!(refusals.try_recv().ok(), (refuser == 2).then_some((NodeId(2), reason)));
+            assert_eq!(refusals.is_empty(), refuser == 1, "every dial repeats the refusal");
+        }
+    }
+}

@@ -1,0 +1,88 @@
+//! Groups that are created, moved and deleted on hosts that crash and lose messages, in virtual time.
+//!
+//! A run has five hosts with real directories, and members in memory with random priorities. It checks that:
+//!
+//! - all members of a group apply the same commands, and none of another group;
+//! - every acknowledged command is there at the end;
+//! - a deleted member never starts again, although the hosts keep trying;
+//! - after the faults, every group takes writes, and a member of its highest priority becomes and stays the leader.
+
+mod ledger;
+mod operator;
+mod world;
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use blockraft_raft::Tasks;
+use blockraft_test_inputs::{replay_hint, rounds, seeds};
+use tokio::sync::mpsc;
+use tokio::time::timeout;
+
+use crate::tests::simulation::operator::Operator;
+use crate::tests::simulation::world::{Sabotage, World};
+
+#[test]
+fn groups_that_are_created_moved_and_deleted_under_faults_keep_their_commands_and_find_their_preferred_leader() {
+    let seeds = seeds(0..rounds(8, 100));
+    let mut totals = BTreeMap::<_, u64>::new();
+    for seed in seeds.clone() {
+        let counts = run(seed, None).unwrap_or_else(|failure| panic!("{failure}\n{}", replay_hint(seed)));
+        for (event, count) in counts.into_iter().filter(|(event, _)| *event != "trace") {
+            *totals.entry(event).or_default() += count;
+        }
+    }
+    println!("{seeds:?}: {totals:?}");
+    for event in ["created", "moved", "returned", "deleted", "refused", "crashes", "acknowledged", "restores"] {
+        assert!(seeds.end - seeds.start < 8 || totals.contains_key(event), "no run has counted `{event}`");
+    }
+}
+
+#[test]
+fn a_seed_gives_the_same_run() {
+    assert_eq!(run(3, None), run(3, None));
+}
+
+#[test]
+fn each_check_fails_when_it_should() {
+    for (sabotage, expected) in [
+        (Sabotage::LoseTombstones, "has started again"),
+        (Sabotage::IgnorePriorities, "preferred leader"),
+        (Sabotage::LoseStorages, "applies"),
+        (Sabotage::AcknowledgeEarly, "has lost"),
+    ] {
+        let is_found = |seed| run(seed, Some(sabotage)).is_err_and(|failure| failure.contains(expected));
+        assert!((0..20).any(is_found), "{sabotage:?}");
+    }
+}
+
+/// Returns the counts of what has happened, or the first violation.
+fn run(seed: u64, sabotage: Option<Sabotage>) -> Result<BTreeMap<&'static str, u64>, String> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
+    runtime.block_on(Tasks::run(|tasks| async move {
+        let (failures, mut failed) = mpsc::unbounded_channel();
+        let world = Arc::new(World::new(seed, sabotage, tasks, failures));
+        world.start_hosts_and_faults();
+        let (running, mut ended) = mpsc::channel::<()>(1);
+        for group in ["a", "b", "c"] {
+            let operator = Operator::new(&world, group);
+            let running = running.clone();
+            world.tasks.spawn(async move {
+                operator.run().await;
+                drop(running);
+            });
+        }
+        drop(running);
+        tokio::select! {
+            biased;
+            Some(failure) = failed.recv() => Err(format!("{failure}\n{}", world.describe())),
+            ended = timeout(RUN_TIME_MAX, ended.recv()) => match ended {
+                Ok(_) => Ok(world.counts()),
+                Err(_) => Err(format!("an operation never ended\n{}", world.describe())),
+            },
+        }
+    }))
+}
+
+const RUN_TIME_MAX: Duration = Duration::from_secs(600);

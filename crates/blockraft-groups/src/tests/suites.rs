@@ -1,0 +1,142 @@
+//! The public transport suites, on a group whose hosts talk over each of our transports.
+
+use core::time::Duration;
+use std::io;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use blockraft_transport::suite::{Fixture, Started};
+use blockraft_transport::{AdmitAll, Binding, Network, Peer, PeerAddress, PeerStatus, Transport, TransportOpener};
+use blockraft_transport_quic::{Authority, QuicConfig, QuicLimits, QuicTransport, ResetKey, Subject};
+use blockraft_types::{ClusterId, NodeId};
+use tempfile::TempDir;
+use tokio::sync::Mutex;
+
+use crate::host::{Host, HostId};
+use crate::tests::line::address;
+
+#[path = "../../../blockraft-transport/examples/tcp_transport.rs"]
+#[expect(unreachable_pub, reason = "it is public where it is a crate of its own")]
+#[allow(unfulfilled_lint_expectations, reason = "sockets and clocks are banned only in the example's own layer")]
+mod tcp_transport;
+
+mod in_process {
+    blockraft_transport::transport_suite!(super::in_process());
+    blockraft_testkit::cluster_suite!(super::in_process());
+}
+
+mod quic {
+    blockraft_transport::transport_suite!(super::quic());
+    blockraft_testkit::cluster_suite!(super::quic());
+}
+
+mod tcp {
+    blockraft_transport::transport_suite!(super::Hosts::over(|host| async move {
+        super::tcp_transport::Tcp::start(host, 0).await.unwrap()
+    }));
+}
+
+fn in_process() -> impl Fixture {
+    let network = Network::new();
+    Hosts::over(move |host: Peer| {
+        let endpoint = Arc::new(network.endpoint(host));
+        core::future::ready((endpoint, address(HostId(host.node.0))))
+    })
+}
+
+fn quic() -> impl Fixture {
+    let cluster = ClusterId::from_bytes(rand::random());
+    let authority = Authority::generate(cluster).unwrap();
+    Hosts::over(move |Peer { node, incarnation, boot }| {
+        let config = QuicConfig {
+            listen: ([127, 0, 0, 1], 0).into(),
+            credentials: authority.issue(&Subject::Node { cluster, node, incarnation }).unwrap(),
+            cluster,
+            node,
+            incarnation,
+            boot,
+            reset_key: ResetKey::from_bytes([node.0 as u8; 64]),
+            wire_versions: 1..=1,
+            policy: Arc::new(AdmitAll),
+            limits: QuicLimits::default(),
+        };
+        let (transport, _no_clients) = QuicTransport::bind(config).unwrap();
+        let address = transport.local_address().into();
+        core::future::ready((Arc::new(transport), address))
+    })
+}
+
+/// Starts each member on a host of its own.
+struct Hosts<F> {
+    start_transport: F,
+    hosts: Mutex<Vec<(Host, PeerAddress, Arc<dyn Transport>)>>,
+    /// The index of the host with the fixed address.
+    fixed: Mutex<Option<usize>>,
+    directory: TempDir,
+}
+
+impl<F, S, T> Hosts<F>
+where
+    F: Fn(Peer) -> S + Send + Sync,
+    S: Future<Output = (Arc<T>, PeerAddress)> + Send,
+    T: Transport,
+{
+    fn over(start_transport: F) -> Self {
+        Self { start_transport, hosts: Mutex::default(), fixed: Mutex::default(), directory: TempDir::new().unwrap() }
+    }
+
+    /// Returns the index of a new host. Only that host dials, so that no second connection replaces the first.
+    async fn add_host(&self, member: Peer) -> usize {
+        let mut hosts = self.hosts.lock().await;
+        let id = id_of(hosts.len());
+        let (transport, address) = (self.start_transport)(Peer { node: NodeId(id.0), ..member }).await;
+        let directory = self.directory.path().join(id.0.to_string());
+        let opened = Arc::clone(&transport);
+        let host = Host::start(id, &address, directory, |_: Binding| async { io::Result::Ok(opened) }).await.unwrap();
+        for (index, (other, other_address, other_transport)) in hosts.iter().enumerate() {
+            host.add_host(id_of(index), other_address).unwrap();
+            let is_connected = |peer: &PeerStatus| peer.node.0 == id.0 && peer.connected.is_some();
+            while !other_transport.peers().iter().any(is_connected) {
+                tokio::task::yield_now().await;
+            }
+            other.add_host(id, &address).unwrap();
+        }
+        hosts.push((host, address, transport));
+        hosts.len() - 1
+    }
+
+    async fn start_on(&self, index: usize, member: Peer) -> Started {
+        let (host, address, _) = self.hosts.lock().await[index].clone();
+        let group = host.group("suite", member.node).await.unwrap();
+        let transport = group.open(Binding::new(member, address.clone(), Arc::new(AdmitAll))).await.unwrap();
+        Started { transport, address }
+    }
+}
+
+fn id_of(index: usize) -> HostId {
+    HostId(101 + index as u64)
+}
+
+#[async_trait]
+impl<F, S, T> Fixture for Hosts<F>
+where
+    F: Fn(Peer) -> S + Send + Sync,
+    S: Future<Output = (Arc<T>, PeerAddress)> + Send,
+    T: Transport,
+{
+    async fn start(&self, peer: Peer) -> Started {
+        self.start_on(self.add_host(peer).await, peer).await
+    }
+
+    async fn start_at_fixed_address(&self, peer: Peer) -> Option<Started> {
+        let mut fixed = self.fixed.lock().await;
+        if fixed.is_none() {
+            *fixed = Some(self.add_host(peer).await);
+        }
+        Some(self.start_on((*fixed)?, peer).await)
+    }
+
+    async fn sleep(&self, time: Duration) {
+        tokio::time::sleep(time).await;
+    }
+}

@@ -1,0 +1,131 @@
+//! Shares the connection to a host among its channels, and keeps the transport's queue short.
+//!
+//! A transport sends frames in order, and queues megabytes. If one group filled that queue, the heartbeats of all others would
+//! wait behind it. So a piece is sent only while the unconfirmed bytes are below a limit, and waiting channels take turns.
+//! The limit grows while receipts return promptly, and shrinks when they are delayed by a queue.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use blockraft_transport::{SendError, Transport};
+use blockraft_types::NodeId;
+use bytes::Bytes;
+use parking_lot::Mutex;
+use tokio::sync::{Mutex as FairMutex, Notify};
+use tokio::time::{Instant, sleep};
+
+use crate::message::Message;
+
+/// The sending side of one connection to a host.
+#[derive(Debug)]
+pub(crate) struct Window {
+    pub(crate) transport: Arc<dyn Transport>,
+    pub(crate) host: NodeId,
+    began: Instant,
+    turn: FairMutex<()>,
+    confirmed: Notify,
+    flow: Mutex<Flow>,
+}
+
+/// Positions are totals of bytes since the connection began.
+#[derive(Debug)]
+struct Flow {
+    sent: u64,
+    marked: u64,
+    confirmed: u64,
+    limit: u64,
+    /// The shortest round trip since the window was last small.
+    base_round_trip: Duration,
+}
+
+impl Window {
+    pub(crate) fn new(transport: Arc<dyn Transport>, host: NodeId) -> Self {
+        let flow = Flow { sent: 0, marked: 0, confirmed: 0, limit: LIMIT_MIN, base_round_trip: Duration::MAX };
+        Self {
+            transport,
+            host,
+            began: Instant::now(),
+            turn: FairMutex::new(()),
+            confirmed: Notify::new(),
+            flow: Mutex::new(flow),
+        }
+    }
+
+    /// Sends a small message at once. It may be lost.
+    pub(crate) fn tell(&self, message: &Message) {
+        let _may_be_lost = self.transport.send(self.host, message.encode(&[]));
+    }
+
+    /// Sends a piece when it is the caller's turn. The piece is lost only if the connection has ended.
+    pub(crate) async fn send(&self, piece: Bytes) {
+        let _turn = self.turn.lock().await;
+        while self.flow.lock().is_full() {
+            self.confirmed.notified().await;
+        }
+        while let Err(SendError::QueueFull { .. }) = self.transport.send(self.host, piece.clone()) {
+            sleep(QUEUE_FULL_PAUSE).await;
+        }
+        let mut flow = self.flow.lock();
+        flow.sent += piece.len() as u64;
+        if MARK_INTERVAL_BYTES <= flow.sent - flow.marked {
+            self.mark(&mut flow);
+        }
+    }
+
+    /// Asks for a receipt if one is missing, since marks and receipts may be lost.
+    pub(crate) fn repeat_mark(&self) {
+        let mut flow = self.flow.lock();
+        if flow.confirmed < flow.sent {
+            self.mark(&mut flow);
+        }
+    }
+
+    pub(crate) fn take_receipt(&self, sent: u64, micros: u64) {
+        let round_trip = self.began.elapsed().saturating_sub(Duration::from_micros(micros));
+        self.flow.lock().confirm(sent, round_trip);
+        self.confirmed.notify_one();
+    }
+
+    fn mark(&self, flow: &mut Flow) {
+        flow.marked = flow.sent;
+        self.tell(&Message::Mark { sent: flow.sent, micros: self.began.elapsed().as_micros() as u64 });
+    }
+}
+
+impl Flow {
+    const fn is_full(&self) -> bool {
+        self.limit <= self.sent - self.confirmed
+    }
+
+    fn confirm(&mut self, position: u64, round_trip: Duration) {
+        // The receipt is repeated, or belongs to an earlier connection.
+        if position <= self.confirmed || self.sent < position {
+            return;
+        }
+        let in_flight = self.sent - self.confirmed;
+        let delivered = position - self.confirmed;
+        self.confirmed = position;
+        // A delay that the smallest window doesn't avoid is the path's own, which may have become longer.
+        let is_smallest = self.limit == LIMIT_MIN || in_flight < LIMIT_MIN / 2;
+        self.base_round_trip = if is_smallest { round_trip } else { round_trip.min(self.base_round_trip) };
+        // Over one round trip, the limit halves or grows by a quarter. A limit that isn't used doesn't grow.
+        if QUEUE_DELAY_MAX < round_trip - self.base_round_trip {
+            self.limit = self.limit.saturating_sub(delivered / 2).max(LIMIT_MIN);
+        } else if self.limit / 2 <= in_flight {
+            self.limit = (self.limit + delivered / 4).min(LIMIT_MAX);
+        }
+    }
+}
+
+/// A small part of the shortest election timeout.
+const QUEUE_DELAY_MAX: Duration = Duration::from_millis(10);
+
+/// Takes 52 ms at 10 Mbit/s.
+const LIMIT_MIN: u64 = 64 << 10;
+
+/// Below the 8 MiB that our transports queue for a peer.
+const LIMIT_MAX: u64 = 6 << 20;
+
+const MARK_INTERVAL_BYTES: u64 = LIMIT_MIN / 4;
+
+const QUEUE_FULL_PAUSE: Duration = Duration::from_millis(1);
