@@ -1,5 +1,6 @@
 //! Options for opening a store.
 
+#[cfg(unix)]
 use rustix::process::{Resource, getrlimit};
 use thiserror::Error;
 
@@ -62,6 +63,10 @@ impl Default for OpenFiles {
     /// A part of the files that the process may have open in all at this moment: a quarter for segments, and at most
     /// 4,096; an eighth for the index, and at most 1,024.
     fn default() -> Self {
+        // Windows has no such limit.
+        #[cfg(windows)]
+        let granted = usize::MAX;
+        #[cfg(unix)]
         let granted = usize::try_from(getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX)).unwrap_or(usize::MAX);
         Self {
             segments: (granted / 4).min(SEGMENTS_MAX),

@@ -3,7 +3,7 @@
 use std::io;
 use std::ops::Range;
 
-use rustix::io::Errno;
+use blockraft_platform::Errno;
 
 use crate::disk::DiskFile;
 use crate::format::record::HEADER_BYTES_MAX;

@@ -10,11 +10,16 @@
 //!
 //! This form puts up to `MIB` MiB of ordinary files, kills the leader during the writes, and restarts it.
 //! `cargo xtask demo --library` runs it. Start reading at `replicate/member.rs`, which has all calls of `RaftNode`.
+//! The processes talk over Unix sockets, so it doesn't run on Windows.
 
 // The demos on the other logs include the same module.
+#[cfg(unix)]
 #[path = "replicate/program.rs"]
 mod program;
 
 fn main() -> anyhow::Result<()> {
-    program::run(blockraft_log_file::FileLog::opener())
+    #[cfg(unix)]
+    return program::run(blockraft_log_file::FileLog::opener());
+    #[cfg(not(unix))]
+    anyhow::bail!("this example needs a Unix system")
 }

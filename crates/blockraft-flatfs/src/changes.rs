@@ -1,7 +1,6 @@
 //! Flushes with one `fsync` per file, where `syncfs` can't be relied on.
 
 use std::collections::BTreeSet;
-use std::fs::File;
 use std::io::{self, ErrorKind};
 use std::panic::resume_unwind;
 use std::path::Path;
@@ -11,10 +10,11 @@ use blockraft_flatfs_layout::entries::Entries;
 use blockraft_flatfs_layout::names::SHARDING;
 use blockraft_flatfs_layout::sharding::Place;
 use parking_lot::Mutex;
-use rustix::fs::{Mode, OFlags};
 
-use crate::directory::{Access, Directory};
+use crate::access::Access;
+use crate::directory::Directory;
 use crate::layout::{at, shards};
+use crate::root::sync_path;
 
 /// The files and shard directories that changed since the last flush. `None` stands for all.
 #[derive(Debug, Default)]
@@ -38,7 +38,7 @@ impl Changes {
             None => sync_everything(directory)?,
         }
         // On macOS, only this call empties the drive's cache. It does so for all the files above.
-        unless_unwritable(directory.handle.sync_all(), directory.access)
+        unless_unwritable(directory.root.sync(), directory.access)
     }
 }
 
@@ -58,17 +58,7 @@ fn sync_shard(shard: &Path, access: Access) -> io::Result<()> {
 }
 
 fn sync_one(path: &Path, access: Access) -> io::Result<()> {
-    let sync = || {
-        // Without `NONBLOCK`, a named pipe would block the call.
-        let flags = OFlags::RDONLY | OFlags::CLOEXEC | OFlags::NONBLOCK;
-        let file = File::from(rustix::fs::open(path, flags, Mode::empty())?);
-        let found = file.metadata()?;
-        if found.is_file() || found.is_dir() {
-            unless_unwritable(rustix::fs::fsync(file).map_err(io::Error::from), access)?;
-        }
-        Ok::<_, io::Error>(())
-    };
-    match sync() {
+    match unless_unwritable(sync_path(path, access), access) {
         // Syncing its directory covers a deleted file.
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
         result => result.map_err(|error| at(path, &error)),

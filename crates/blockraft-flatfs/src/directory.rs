@@ -7,19 +7,18 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use blockraft_flatfs_layout::names::{LOST_AND_FOUND, SHARDING};
 use blockraft_flatfs_layout::sharding::{self, DEFAULT_SHARDING, Place, Sharding};
-use rustix::fs::{AtFlags, FileType, Mode, OFlags, Stat, mkdirat, openat, renameat, statat, unlinkat};
-use rustix::io::Errno;
 
+use crate::access::Access;
 use crate::file_system::FileSystem;
 use crate::layout::{TEMPORARY, check_writable, spans_volumes};
 use crate::page_cache::PageCache;
-use crate::repo_lock::{IfAbsent, RepoLock};
+use crate::repo_lock::RepoLock;
+use crate::root::Root;
 
 #[derive(Debug)]
 pub(crate) struct Directory {
     pub(crate) path: PathBuf,
-    /// Holds the lock. `syncfs` reports the write errors since it was opened.
-    pub(crate) handle: File,
+    pub(crate) root: Root,
     pub(crate) sharding: Sharding,
     pub(crate) access: Access,
     pub(crate) file_system: FileSystem,
@@ -27,12 +26,6 @@ pub(crate) struct Directory {
     _repo_locks: Vec<RepoLock>,
     was_changed: AtomicBool,
     temporary_files: AtomicU64,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Access {
-    ReadOnly,
-    ReadWrite,
 }
 
 /// The content of a block's file.
@@ -57,22 +50,18 @@ impl Directory {
         if access == Access::ReadWrite {
             fs::create_dir_all(&path)?;
         }
-        let handle = File::open(&path)?;
-        handle.try_lock().map_err(|error| match error {
+        let root = Root::lock(&path, access).map_err(|error| match error {
             TryLockError::WouldBlock => {
                 io::Error::new(ErrorKind::ResourceBusy, "the directory is already open, in this or another process")
             }
             TryLockError::Error(error) => error,
         })?;
-        let checks = || {
-            let repo_locks = lock_repositories(&path, access)?;
-            let sharding = prepare(&path, &handle, access)?;
-            Ok::<_, io::Error>((repo_locks, sharding, examine(&path, &handle, sharding, access)?))
-        };
-        let (repo_locks, sharding, file_system) = checks().inspect_err(|_| drop(handle.unlock()))?;
+        let repo_locks = lock_repositories(&path, access)?;
+        let sharding = prepare(&path, &root, access)?;
+        let file_system = examine(&path, &root, sharding, access)?;
         Ok(Self {
             path,
-            handle,
+            root,
             sharding,
             access,
             file_system,
@@ -85,16 +74,11 @@ impl Directory {
 
     /// The length of a block's file, if there is one.
     pub(crate) fn length(&self, place: &Place) -> io::Result<Option<u64>> {
-        found(statat(&self.handle, &place.file, AtFlags::empty()))?.as_ref().map(file_length).transpose()
+        found(self.root.length(&place.file))?.map(|length| length.ok_or_else(not_a_file)).transpose()
     }
 
     pub(crate) fn read(&self, place: &Place) -> io::Result<Option<Content>> {
-        // Without `NONBLOCK`, a named pipe in place of the file would block the call.
-        let open = |flags| openat(&self.handle, &place.file, flags | OFlags::CLOEXEC | OFlags::NONBLOCK, Mode::empty());
-        // Only a file's owner may skip the update of its access time.
-        let file = open(OFlags::RDONLY | NO_ACCESS_TIME)
-            .or_else(|error| if error == Errno::PERM { open(OFlags::RDONLY) } else { Err(error) });
-        let Some(mut file) = found(file)?.map(File::from) else { return Ok(None) };
+        let Some(mut file) = found(self.root.open_to_read(&place.file))? else { return Ok(None) };
         let metadata = file.metadata()?;
         if !metadata.is_file() {
             return Err(not_a_file());
@@ -115,8 +99,7 @@ impl Directory {
 
     /// Writes the bytes that a file already has, and syncs them. Only a copy-on-write file system needs space for that.
     pub(crate) fn rewrite_in_place(&self, place: &Place, bytes: &[u8]) -> io::Result<()> {
-        let flags = OFlags::WRONLY | OFlags::CLOEXEC | OFlags::NONBLOCK;
-        let mut file = File::from(openat(&self.handle, &place.file, flags, Mode::empty())?);
+        let mut file = self.root.open_to_write(&place.file)?;
         file.write_all(bytes)?;
         file.sync_all()
     }
@@ -130,10 +113,9 @@ impl Directory {
     /// Replaces a file atomically, and creates its `parent` if necessary. Both paths are relative to the store.
     pub(crate) fn replace(&self, parent: &str, path: &str, bytes: &[u8], durability: Durability) -> io::Result<()> {
         let temporary = format!("{TEMPORARY}/{}", self.temporary_files.fetch_add(1, Ordering::Relaxed));
-        let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | OFlags::CLOEXEC;
-        let file = self.within(TEMPORARY, || openat(&self.handle, &temporary, flags, Mode::from_raw_mode(0o666)))?;
-        fill(File::from(file), bytes, durability)
-            .and_then(|()| self.within(parent, || renameat(&self.handle, &temporary, &self.handle, path)))
+        let file = self.within(TEMPORARY, || self.root.create_new(&temporary))?;
+        fill(file, bytes, durability)
+            .and_then(|()| self.within(parent, || self.root.rename(&temporary, path)))
             // If this fails too, the next open deletes the file.
             .inspect_err(|_| drop(self.unlink(&temporary)))
     }
@@ -156,25 +138,18 @@ impl Directory {
     }
 
     fn unlink(&self, file: &str) -> io::Result<()> {
-        found(unlinkat(&self.handle, file, AtFlags::empty())).map(drop)
+        found(self.root.remove(file)).map(drop)
     }
 
     /// Makes a call that needs `subdirectory`, and creates that only if the call doesn't find it.
-    fn within<T>(&self, subdirectory: &str, call: impl Fn() -> Result<T, Errno>) -> io::Result<T> {
+    fn within<T>(&self, subdirectory: &str, call: impl Fn() -> io::Result<T>) -> io::Result<T> {
         if let Some(value) = found(call())? {
             return Ok(value);
         }
-        match mkdirat(&self.handle, subdirectory, Mode::from_raw_mode(0o755)) {
-            Ok(()) | Err(Errno::EXIST) => Ok(call()?),
-            Err(error) => Err(error.into()),
+        match self.root.create_directory(subdirectory) {
+            Err(error) if error.kind() != ErrorKind::AlreadyExists => Err(error),
+            _ => call(),
         }
-    }
-}
-
-impl Drop for Directory {
-    fn drop(&mut self) {
-        // A child process that is just starting holds a copy of the file, and would keep the lock.
-        let _ = self.handle.unlock();
     }
 }
 
@@ -187,23 +162,19 @@ fn fill(mut file: File, bytes: &[u8], durability: Durability) -> io::Result<()> 
 }
 
 fn lock_repositories(path: &Path, access: Access) -> io::Result<Vec<RepoLock>> {
-    let if_absent = match access {
-        Access::ReadOnly => IfAbsent::Skip,
-        Access::ReadWrite => IfAbsent::Create,
-    };
     // The two parents differ if `path` is a symbolic link.
     let parents = path.parent().map(Path::to_owned).into_iter().chain([path.join("..")]);
-    parents.filter_map(|parent| RepoLock::acquire(&parent, if_absent).transpose()).collect()
+    parents.filter_map(|parent| RepoLock::acquire(&parent, access).transpose()).collect()
 }
 
 /// Reads or creates `SHARDING`, and deletes temporary files. An existing store needs no free space for this.
-fn prepare(path: &Path, handle: &File, access: Access) -> io::Result<Sharding> {
+fn prepare(path: &Path, root: &Root, access: Access) -> io::Result<Sharding> {
     if !path.join(SHARDING).try_exists()? {
         if access == Access::ReadOnly {
             let text = "the directory has no SHARDING file: use the `blocks` directory of a Kubo repository";
             return Err(io::Error::new(ErrorKind::InvalidData, text));
         }
-        create(path, handle)?;
+        create(path, root)?;
     }
     let text = sharding::read(path)?;
     let text = String::from_utf8_lossy(&text);
@@ -221,24 +192,25 @@ fn prepare(path: &Path, handle: &File, access: Access) -> io::Result<Sharding> {
 }
 
 /// Refuses a store in which a write or a flush would fail, and finds out how to flush it.
-fn examine(path: &Path, handle: &File, sharding: Sharding, access: Access) -> io::Result<FileSystem> {
-    let file_system = FileSystem::of(handle)?;
+fn examine(path: &Path, root: &Root, sharding: Sharding, access: Access) -> io::Result<FileSystem> {
+    let file_system = FileSystem::of(root)?;
     if access == Access::ReadOnly {
         // `syncfs` covers one volume.
-        return Ok(if spans_volumes(path, handle, sharding)? { FileSystem::Other } else { file_system });
+        return Ok(if spans_volumes(path, sharding)? { FileSystem::Other } else { file_system });
     }
-    check_writable(path, handle, sharding)?;
+    check_writable(path, sharding)?;
     if file_system == FileSystem::Other {
         let explain = |error: io::Error| io::Error::new(error.kind(), format!("can't sync the directory: {error}"));
-        handle.sync_all().map_err(explain)?;
+        root.sync().map_err(explain)?;
     }
     Ok(file_system)
 }
 
 /// Accepts an empty directory, and the remains of an interrupted creation.
-fn create(path: &Path, handle: &File) -> io::Result<()> {
+fn create(path: &Path, root: &Root) -> io::Result<()> {
     for entry in fs::read_dir(path)? {
-        if !matches!(entry?.file_name().to_str(), Some(LOST_AND_FOUND | UNFINISHED)) {
+        let name = entry?.file_name();
+        if ![LOST_AND_FOUND, UNFINISHED].into_iter().chain(Root::LOCK_FILE).any(|allowed| name == allowed) {
             let text = "the directory is not empty and has no SHARDING file: use an empty directory, or the `blocks` \
                         directory of a Kubo repository";
             return Err(io::Error::new(ErrorKind::InvalidData, text));
@@ -248,23 +220,15 @@ fn create(path: &Path, handle: &File) -> io::Result<()> {
     file.write_all(DEFAULT_SHARDING.as_bytes())?;
     file.sync_all()?;
     fs::rename(path.join(UNFINISHED), path.join(SHARDING))?;
-    handle.sync_all()
+    root.sync()
 }
 
-/// Only `ENOENT` means that a file is absent.
-pub(crate) fn found<T>(result: Result<T, Errno>) -> io::Result<Option<T>> {
+/// Only `NotFound` means that a file is absent.
+pub(crate) fn found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
     match result {
-        Ok(value) => Ok(Some(value)),
-        Err(Errno::NOENT) => Ok(None),
-        Err(error) => Err(error.into()),
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        result => result.map(Some),
     }
-}
-
-fn file_length(stat: &Stat) -> io::Result<u64> {
-    if FileType::from_raw_mode(stat.st_mode) != FileType::RegularFile {
-        return Err(not_a_file());
-    }
-    Ok(stat.st_size.unsigned_abs())
 }
 
 pub(crate) fn not_a_file() -> io::Error {
@@ -275,7 +239,3 @@ pub(crate) fn not_a_file() -> io::Error {
 pub(crate) const BLOCK_BYTES_MAX: u64 = 64 << 20;
 const UNFINISHED: &str = "SHARDING.new";
 const DISK_USAGE: &str = "diskUsage.cache";
-#[cfg(target_os = "linux")]
-const NO_ACCESS_TIME: OFlags = OFlags::NOATIME;
-#[cfg(not(target_os = "linux"))]
-const NO_ACCESS_TIME: OFlags = OFlags::empty();

@@ -1,7 +1,8 @@
 //! What the store may assume about the file system that it is on.
 
-use std::fs::File;
 use std::io;
+
+use crate::root::Root;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FileSystem {
@@ -13,13 +14,13 @@ pub(crate) enum FileSystem {
 
 impl FileSystem {
     #[cfg(target_os = "linux")]
-    pub(crate) fn of(file: &File) -> io::Result<Self> {
+    pub(crate) fn of(root: &Root) -> io::Result<Self> {
         // The field's width and sign depend on the architecture, but every type has 32 bits.
-        Ok(Self::from_magic(rustix::fs::fstatfs(file)?.f_type as u32))
+        Ok(Self::from_magic(rustix::fs::fstatfs(&root.0)?.f_type as u32))
     }
 
     #[cfg(not(target_os = "linux"))]
-    pub(crate) const fn of(_: &File) -> io::Result<Self> {
+    pub(crate) const fn of(_: &Root) -> io::Result<Self> {
         Ok(Self::Other)
     }
 

@@ -5,8 +5,9 @@ use std::io;
 use blockraft_flatfs_layout::sharding::Place;
 use parking_lot::Mutex;
 
+use crate::access::Access;
 use crate::changes::Changes;
-use crate::directory::{Access, Directory};
+use crate::directory::Directory;
 use crate::file_system::FileSystem;
 
 #[derive(Debug)]
@@ -41,7 +42,7 @@ impl Flusher {
 
     /// Syncs only the entries of the store's directory. A failure counts as a failed flush, since it may concern a shard.
     pub(crate) fn flush_root(&self, directory: &Directory) -> io::Result<()> {
-        self.sync(|| directory.handle.sync_all())
+        self.sync(|| directory.root.sync())
     }
 
     fn sync(&self, call: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
@@ -64,7 +65,7 @@ impl Flusher {
 
 #[cfg(target_os = "linux")]
 fn sync_volume(directory: &Directory) -> io::Result<()> {
-    Ok(rustix::fs::syncfs(&directory.handle)?)
+    Ok(rustix::fs::syncfs(&directory.root.0)?)
 }
 
 #[cfg(not(target_os = "linux"))]

@@ -1,20 +1,14 @@
 //! The file `_OWNER`, which holds the store's label.
 
-use std::fs::File;
 use std::io::{self, ErrorKind, Read};
 
 use blockraft_flatfs_layout::names::OWNER;
-use rustix::fs::{Mode, OFlags, openat};
 
 use crate::directory::{Directory, Durability, found};
 
 /// Returns [`DAMAGED`] for a damaged file, because a part of a label could look like the label of another group.
 pub(crate) fn read(directory: &Directory) -> io::Result<Option<String>> {
-    // Without `NONBLOCK`, a named pipe in place of the file would block the call.
-    let flags = OFlags::RDONLY | OFlags::CLOEXEC | OFlags::NONBLOCK;
-    let Some(file) = found(openat(&directory.handle, OWNER, flags, Mode::empty()))?.map(File::from) else {
-        return Ok(None);
-    };
+    let Some(file) = found(directory.root.open_to_read(OWNER))? else { return Ok(None) };
     let mut bytes = Vec::new();
     if file.metadata()?.is_file() {
         // The label, its line break, and one byte to notice that more follows.

@@ -1,21 +1,18 @@
 //! Checks that a store's shard directories can be written.
 
-use std::fs::{self, File};
+use std::fs::{self, Metadata};
 use std::io::{self, ErrorKind};
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use blockraft_flatfs_layout::entries::Entries;
 use blockraft_flatfs_layout::sharding::Sharding;
-use rustix::fs::{Access, AtFlags, CWD, accessat};
-use rustix::io::Errno;
 
 /// Fails if a put or a delete would, because that stops a member. `TEMPORARY` must not exist.
-pub(crate) fn check_writable(root: &Path, handle: &File, sharding: Sharding) -> io::Result<()> {
-    check_access(root, Access::READ_OK | Access::WRITE_OK | Access::EXEC_OK).map_err(|error| {
+pub(crate) fn check_writable(root: &Path, sharding: Sharding) -> io::Result<()> {
+    check_changeable(root).map_err(|error| {
         io::Error::new(error.kind(), format!("{error}: make the directory writable, or open it read-only"))
     })?;
-    let device = handle.metadata()?.dev();
+    let device = device_of(&fs::metadata(root)?);
     shards(root, sharding)?
         .iter()
         .try_for_each(|shard| check_shard(root, device, shard).map_err(|error| at(shard, &error)))
@@ -30,20 +27,23 @@ fn check_shard(root: &Path, device: u64, shard: &Path) -> io::Result<()> {
         return Err(io::Error::new(ErrorKind::NotADirectory, text));
     }
     // A bind mount has the same device. Linux reports that a rename would cross it even if the source doesn't exist.
-    let crosses_mounts = || rustix::fs::rename(root.join(TEMPORARY), shard.join(TEMPORARY)) == Err(Errno::XDEV);
-    if found.dev() != device || crosses_mounts() {
+    let crosses_mounts = || {
+        fs::rename(root.join(TEMPORARY), shard.join(TEMPORARY))
+            .is_err_and(|error| error.kind() == ErrorKind::CrossesDevices)
+    };
+    if device_of(&found) != device || crosses_mounts() {
         let text = "the shard directory is on another volume or mount than SHARDING: move it into the store";
         return Err(io::Error::new(ErrorKind::CrossesDevices, text));
     }
-    check_access(shard, Access::READ_OK | Access::WRITE_OK | Access::EXEC_OK).map_err(|error| {
+    check_changeable(shard).map_err(|error| {
         io::Error::new(error.kind(), format!("{error}: make the shard directory readable and writable"))
     })
 }
 
 /// Whether a shard directory is on another volume than the store.
-pub(crate) fn spans_volumes(root: &Path, handle: &File, sharding: Sharding) -> io::Result<bool> {
-    let device = handle.metadata()?.dev();
-    Ok(shards(root, sharding)?.iter().any(|shard| fs::metadata(shard).is_ok_and(|found| found.dev() != device)))
+pub(crate) fn spans_volumes(root: &Path, sharding: Sharding) -> io::Result<bool> {
+    let device = device_of(&fs::metadata(root)?);
+    Ok(shards(root, sharding)?.iter().any(|shard| fs::metadata(shard).is_ok_and(|found| device_of(&found) != device)))
 }
 
 /// The entries that have the name of a shard directory.
@@ -58,12 +58,45 @@ pub(crate) fn shards(root: &Path, sharding: Sharding) -> io::Result<Vec<PathBuf>
     Ok(shards)
 }
 
+pub(crate) fn check_readable(file: &Path) -> io::Result<()> {
+    #[cfg(unix)]
+    return check_access(file, rustix::fs::Access::READ_OK);
+    #[cfg(windows)]
+    fs::File::open(file).map(drop)
+}
+
+/// On Windows, this only checks that the directory can be listed.
+fn check_changeable(directory: &Path) -> io::Result<()> {
+    #[cfg(unix)]
+    {
+        use rustix::fs::Access;
+        check_access(directory, Access::READ_OK | Access::WRITE_OK | Access::EXEC_OK)
+    }
+    #[cfg(windows)]
+    fs::read_dir(directory).map(drop)
+}
+
 /// Fails only on a definite refusal, since some sandboxes forbid the call itself.
-pub(crate) fn check_access(path: &Path, access: Access) -> io::Result<()> {
+#[cfg(unix)]
+fn check_access(path: &Path, access: rustix::fs::Access) -> io::Result<()> {
+    use rustix::fs::{AtFlags, CWD, accessat};
+    use rustix::io::Errno;
+
     match accessat(CWD, path, access, AtFlags::EACCESS) {
         Err(error @ (Errno::ACCESS | Errno::ROFS)) => Err(error.into()),
         _ => Ok(()),
     }
+}
+
+#[cfg(unix)]
+fn device_of(file: &Metadata) -> u64 {
+    std::os::unix::fs::MetadataExt::dev(file)
+}
+
+/// The standard library doesn't tell the volume, so all files count as being on the same one.
+#[cfg(windows)]
+const fn device_of(_: &Metadata) -> u64 {
+    0
 }
 
 /// Adds the path to an error's message.

@@ -2,7 +2,7 @@
 //!
 //! # Dependencies
 //!
-//! Layer 6. [`Flatfs`] implements the `CidStore` trait of `blockraft-raft-blocks`. It needs a Unix system.
+//! Layer 6. [`Flatfs`] implements the `CidStore` trait of `blockraft-raft-blocks`.
 //!
 //! # Example
 //!
@@ -27,11 +27,12 @@
 //! _OWNER            one line that names the group and the member that use the store
 //! X3/CIQF…X3Y.data  a block; its key is the multihash in upper-case base32 without padding
 //! .temp/            files that are being written; deleted at each open
+//! .lock             only on Windows, which can't lock a directory; exists while the store is open for writing
 //! diskUsage.cache   Kubo's record of the total size; deleted before the first change, so that Kubo computes it again
 //! ```
 //!
 //! Kubo has used multihashes as keys since version 0.12. CIDs with the same multihash share one file. All shard
-//! directories must be writable, and on the same mount as `SHARDING`. [`Flatfs::open`] checks that.
+//! directories must be writable, and on the same mount as `SHARDING`. On Unix, [`Flatfs::open`] checks that.
 //!
 //! A member writes `_OWNER` when it claims the store, and Kubo ignores the file. By this label, the member notices a volume
 //! that isn't mounted, and refuses the store of another group. To reuse a store for another group, stop its member and
@@ -50,7 +51,7 @@
 //! | file system | a flush is |
 //! |---|---|
 //! | ext4, XFS, Btrfs, F2FS or tmpfs on Linux | one `syncfs`. It also waits for all other unsynced data on the volume, and reports write errors only since Linux 5.8. |
-//! | any other, such as FUSE, NFS, ZFS or OverlayFS | one `fsync` for each changed file and directory, which the file system must honour. The first flush after an open syncs every block, so its time grows with the store. |
+//! | any other, such as FUSE, NFS, ZFS, OverlayFS, APFS or NTFS | one `fsync` for each changed file and directory, which the file system must honour. The first flush after an open syncs every block, so its time grows with the store. |
 //!
 //! # After a failed flush
 //!
@@ -65,6 +66,7 @@
 //! On the file systems of the first row, opening a store for writing syncs the volume and discards its earlier write
 //! errors. A flush therefore reports only failures since the open, and one restart is enough after a repair of the disk.
 
+mod access;
 mod changes;
 mod directory;
 mod file_system;
@@ -74,6 +76,7 @@ mod layout;
 mod listing;
 mod page_cache;
 mod repo_lock;
+mod root;
 mod space;
 mod store;
 mod truncation;
@@ -81,6 +84,7 @@ mod truncation;
 pub use store::Flatfs;
 
 #[cfg(doctest)]
+#[cfg(target_os = "linux")]
 #[doc = include_str!("../../blockraft-raft-blocks/guides/block-store.md")]
 #[doc = include_str!("../../blockraft-raft-blocks/guides/block-state.md")]
 #[doc = include_str!("../../blockraft-raft-blocks/guides/block-groups.md")]

@@ -9,10 +9,9 @@ use blockraft_flatfs_layout::names::{decode_key, encode_key};
 use blockraft_flatfs_layout::sharding::Sharding;
 use cid::Cid;
 use cid::multihash::Multihash;
-use rustix::fs::Access;
 
 use crate::directory::not_a_file;
-use crate::layout::{at, check_access};
+use crate::layout::{at, check_readable};
 
 #[derive(Debug)]
 pub(crate) struct Listing {
@@ -94,7 +93,7 @@ fn is_present(path: &Path) -> io::Result<bool> {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),
         Err(error) => Err(error),
         Ok(found) if !found.is_file() => Err(not_a_file()),
-        Ok(_) => check_access(path, Access::READ_OK).map(|()| true),
+        Ok(_) => check_readable(path).map(|()| true),
     }
 }
 

@@ -1,7 +1,8 @@
 //! Keeps a reserve of free space and inodes on the volume.
 
-use std::fs::File;
 use std::io::{self, ErrorKind};
+
+use blockraft_platform::Volume;
 
 /// What a batch of puts may still use, from one measurement of the volume.
 #[derive(Debug)]
@@ -10,30 +11,6 @@ pub(crate) struct Space {
     bytes: u64,
     inodes: u64,
     unit: u64,
-}
-
-/// A volume's size. A file system without a limit reports a total of 0.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Volume {
-    pub(crate) bytes: u64,
-    pub(crate) free_bytes: u64,
-    pub(crate) inodes: u64,
-    pub(crate) free_inodes: u64,
-    /// The unit of allocation, in bytes.
-    pub(crate) unit: u64,
-}
-
-impl Volume {
-    pub(crate) fn of(file: &File) -> io::Result<Self> {
-        let volume = rustix::fs::fstatvfs(file)?;
-        Ok(Self {
-            bytes: volume.f_blocks.saturating_mul(volume.f_frsize),
-            free_bytes: volume.f_bavail.saturating_mul(volume.f_frsize),
-            inodes: volume.f_files,
-            free_inodes: volume.f_favail,
-            unit: volume.f_frsize,
-        })
-    }
 }
 
 impl Space {

@@ -12,12 +12,13 @@ use cid::Cid;
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 
-use crate::directory::{Access, BLOCK_BYTES_MAX, Directory, Durability};
+use crate::access::Access;
+use crate::directory::{BLOCK_BYTES_MAX, Directory, Durability};
 use crate::flusher::Flusher;
 use crate::label;
 use crate::layout::at;
 use crate::listing::{Listing, RAW};
-use crate::space::{Space, Volume};
+use crate::space::Space;
 use crate::truncation::is_truncated;
 
 /// A block store in the layout of Kubo's `blocks` directory. Clones share the directory and its lock.
@@ -64,7 +65,7 @@ impl Flatfs {
     /// `PermissionDenied`, which stops a member.
     ///
     /// This doesn't create `repo.lock` either, so it keeps Kubo out only if that file exists. Kubo deletes it when it
-    /// exits: run `touch repo.lock` as Kubo's user first.
+    /// exits: run `touch repo.lock` as Kubo's user first. On Windows, it doesn't keep out a store that is opened later.
     ///
     /// # Errors
     /// As [`open`](Self::open), and also if the directory is empty or doesn't exist. Shard directories needn't be
@@ -178,7 +179,7 @@ fn quota_as_full(error: io::Error) -> io::Error {
 
 impl CidStore for Flatfs {
     async fn put_many(&self, blocks: &[(Cid, Bytes)]) -> StoreResult<()> {
-        let mut space = Space::new(Volume::of(&self.shared.directory.handle)?, self.reserve);
+        let mut space = Space::new(self.shared.directory.root.volume()?, self.reserve);
         blocks.iter().try_for_each(|(cid, bytes)| self.on_file(cid, |_, place| self.put(place, bytes, &mut space)))
     }
 

@@ -4,6 +4,8 @@ use std::fs::{self, File, TryLockError};
 use std::io::{self, IoSlice, Read, Write};
 use std::path::{self, Path, PathBuf};
 
+use blockraft_platform::{FileExt, open_lock_file, sync_directory};
+
 use crate::format::{LOCK, Refusal};
 use crate::volume::{Volume, VolumeFile};
 
@@ -22,7 +24,7 @@ impl Directory {
     /// Creates the directory if it is missing, and locks it without waiting.
     pub fn lock(path: &Path, reconcile: Reconcile) -> Result<Self, Refusal> {
         fs::create_dir_all(path)?;
-        let lock = if cfg!(windows) { File::create(path.join(LOCK))? } else { File::open(path)? };
+        let lock = if cfg!(windows) { open_lock_file(&path.join(LOCK))? } else { File::open(path)? };
         lock.try_lock().map_err(|error| match error {
             TryLockError::WouldBlock => Refusal::Locked,
             TryLockError::Error(error) => error.into(),
@@ -80,11 +82,6 @@ pub(crate) fn names(path: &Path) -> io::Result<Vec<String>> {
     fs::read_dir(path)?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect()
 }
 
-/// On Windows, the standard library can't open a directory, so this does nothing.
-pub(crate) fn sync_directory(path: &Path) -> io::Result<()> {
-    if cfg!(windows) { Ok(()) } else { File::open(path)?.sync_all() }
-}
-
 #[derive(Debug)]
 struct OpenFile {
     file: File,
@@ -96,27 +93,14 @@ impl VolumeFile for OpenFile {
         Ok(self.file.metadata()?.len())
     }
 
-    #[cfg(unix)]
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
-        std::os::unix::fs::FileExt::read_exact_at(&self.file, buffer, offset)
-    }
-
-    #[cfg(windows)]
-    fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
-        let mut done = 0;
-        while done < buffer.len() {
-            match std::os::windows::fs::FileExt::seek_read(&self.file, &mut buffer[done..], offset + done as u64)? {
-                0 => return Err(io::ErrorKind::UnexpectedEof.into()),
-                bytes => done += bytes,
-            }
-        }
-        Ok(())
+        self.file.read_exact_at(buffer, offset)
     }
 
     #[cfg(unix)]
     fn write_at(&self, mut parts: &mut [IoSlice<'_>], offset: u64) -> io::Result<()> {
         if let [part] = parts {
-            return std::os::unix::fs::FileExt::write_all_at(&self.file, part, offset);
+            return self.file.write_all_at(part, offset);
         }
         // Readers don't use the cursor.
         let mut file = &self.file;
@@ -135,15 +119,10 @@ impl VolumeFile for OpenFile {
 
     /// Readers move the cursor on Windows, so each write names its offset.
     #[cfg(windows)]
-    fn write_at(&self, mut parts: &mut [IoSlice<'_>], mut offset: u64) -> io::Result<()> {
-        IoSlice::advance_slices(&mut parts, 0);
-        while let Some(part) = parts.first() {
-            let bytes = std::os::windows::fs::FileExt::seek_write(&self.file, part, offset)?;
-            if bytes == 0 {
-                return Err(io::ErrorKind::WriteZero.into());
-            }
-            offset += bytes as u64;
-            IoSlice::advance_slices(&mut parts, bytes);
+    fn write_at(&self, parts: &mut [IoSlice<'_>], mut offset: u64) -> io::Result<()> {
+        for part in parts {
+            self.file.write_all_at(part, offset)?;
+            offset += part.len() as u64;
         }
         Ok(())
     }

@@ -9,10 +9,11 @@ use std::io;
 use std::path::Path;
 
 use blockraft_log::{Batch, Cause, LogStore};
+use blockraft_platform::sync_directory;
 use blockraft_types::{GroupId, PersistNumber, PersistTicket};
 use thiserror::Error;
 
-use crate::directory::{names, sync_directory};
+use crate::directory::names;
 use crate::engine::Engine;
 use crate::format::{FORMAT, LOCK, version};
 

@@ -45,7 +45,6 @@
 //!   copy them to the end of the log. A call copies up to 4 MiB, or a quarter of what it drops if that is more.
 //! - One process per directory. The disk must write a sector of 512 bytes atomically.
 //! - There is no repair: replace the member instead. The members of a group may use different log engines.
-//! - On Windows, directories aren't synced, so new files rely on the file system's journal.
 //!
 //! # Stored format
 //!

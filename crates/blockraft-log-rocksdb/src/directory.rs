@@ -7,10 +7,11 @@
 //! db/                 RocksDB
 //! ```
 
-use std::fs::{self, File, OpenOptions, TryLockError};
+use std::fs::{self, File, TryLockError};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
+use blockraft_platform::{open_lock_file, sync_directory};
 use blockraft_types::GroupId;
 
 use crate::watermark;
@@ -53,8 +54,7 @@ pub(crate) enum LockError {
 impl Directory {
     /// Locks an existing directory, without waiting.
     pub(crate) fn lock(path: &Path) -> Result<Self, LockError> {
-        let options = OpenOptions::new().write(true).create(true).truncate(false).clone();
-        let lock = options.open(path.join("LOCK")).map_err(LockError::Io)?;
+        let lock = open_lock_file(&path.join("LOCK")).map_err(LockError::Io)?;
         match lock.try_lock() {
             Ok(()) => Ok(Self { path: path.to_path_buf(), lock }),
             Err(TryLockError::WouldBlock) => Err(LockError::Held),
@@ -95,7 +95,7 @@ impl Directory {
 
     /// Makes the names in the directory durable.
     pub(crate) fn sync(&self) -> io::Result<()> {
-        File::open(&self.path)?.sync_all()
+        sync_directory(&self.path)
     }
 }
 

@@ -1,11 +1,12 @@
 //! Creates and opens log directories, and checks them before use.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
+use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
 use blockraft_log::{Cause, LogState};
+use blockraft_platform::sync_directory;
 use blockraft_types::{GroupId, HardState, LogIndex, LostTail, Position};
 use thiserror::Error;
 
@@ -238,7 +239,7 @@ pub(crate) fn format(path: &Path) -> Result<(), FormatError> {
     }
     drop(db);
     directory.write_format().map_err(io)?;
-    path.parent().map_or(Ok(()), |parent| File::open(named(parent)).and_then(|parent| parent.sync_all())).map_err(io)
+    path.parent().map_or(Ok(()), |parent| sync_directory(named(parent))).map_err(io)
 }
 
 /// Decides whether a group may go on with only the beginning of its log, and gives the reason if not.

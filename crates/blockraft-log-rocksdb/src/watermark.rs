@@ -12,10 +12,10 @@
 
 use std::fs::{self, File, OpenOptions};
 use std::io;
-use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
 use blockraft_page_cache::reconcile;
+use blockraft_platform::FileExt;
 use blockraft_types::{GroupId, HardState, LogIndex, LostTail, Position, Term};
 
 use crate::record::{Damage, put_hard_state, take, take_hard_state, take_u64};

@@ -6,6 +6,8 @@ use std::io::{self, Write};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt, fchown};
 use std::path::Path;
 
+use blockraft_platform::sync_parent;
+
 /// Atomically replaces the contents of the file at `path`: after a power cut, the contents are either old or new.
 ///
 /// On Unix, owner and permissions stay the same, so that a node can read files that an administrator replaced.
@@ -58,7 +60,7 @@ fn create_like(_path: &Path, unfinished: &Path) -> io::Result<File> {
 /// Those of the file system.
 pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
     fs::rename(from, to)?;
-    sync_folder_of(to)
+    sync_parent(to)
 }
 
 /// Removes the file at `path` if it exists, durably: a power cut doesn't bring the file back.
@@ -67,17 +69,10 @@ pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
 /// Those of the file system.
 pub fn remove(path: &Path) -> io::Result<()> {
     match fs::remove_file(path) {
-        Ok(()) => sync_folder_of(path),
+        Ok(()) => sync_parent(path),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         Err(error) => Err(error),
     }
-}
-
-/// Syncs the folder of `path` with `sync_all`, because older Linux kernels write nothing for `sync_data` of a folder.
-fn sync_folder_of(path: &Path) -> io::Result<()> {
-    // Only Unix opens a folder as a file. The parent of a bare name is empty.
-    let folder = path.parent().filter(|_| cfg!(unix));
-    folder.map_or(Ok(()), |folder| File::open(Path::new(".").join(folder))?.sync_all())
 }
 
 #[cfg(test)]
@@ -90,13 +85,7 @@ mod tests {
     use rustix::process::{Uid, geteuid};
     use rustix::thread::set_thread_uid;
 
-    use super::{replace, sync_folder_of};
-
-    #[test]
-    fn the_folder_of_a_bare_name_is_the_current_one() {
-        sync_folder_of("data".as_ref()).unwrap();
-        assert!(sync_folder_of("missing/data".as_ref()).is_err());
-    }
+    use super::replace;
 
     #[test]
     fn a_user_writes_into_a_folder_of_root() {

@@ -103,7 +103,7 @@ fn write(
     if let Ok(earlier) = fs::metadata(path) {
         file.set_permissions(earlier.permissions())?;
     }
-    encode(&|bytes| append_synced(&file, bytes), applied, version, snapshot, schema)?;
+    encode(&|bytes| append_synced(&file, unfinished, bytes), applied, version, snapshot, schema)?;
     durable_file::rename(unfinished, path)
 }
 

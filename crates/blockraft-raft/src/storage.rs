@@ -15,5 +15,4 @@ pub(crate) mod directory;
 pub(crate) mod files;
 pub(crate) mod identity;
 pub(crate) mod memory;
-#[cfg(unix)]
 mod volume;

@@ -2,10 +2,10 @@
 
 use std::fs::{self, File, TryLockError};
 use std::io;
-use std::os::unix::fs::MetadataExt;
 use std::path::{self, Path};
 
 use blockraft_page_cache::reconcile;
+use blockraft_platform::sync_with_ancestors;
 
 use crate::checked::HEADER_END;
 
@@ -60,19 +60,4 @@ impl Drop for Locked {
         // A child process that is just starting holds a copy of the file, and would keep the lock.
         let _ = self.0.unlock();
     }
-}
-
-/// Syncs every directory that an opener may have created or changed: those that it can read, on the same volume.
-fn sync_with_ancestors(directory: &Path) -> io::Result<()> {
-    let file = File::open(directory)?;
-    file.sync_all()?;
-    let volume = file.metadata()?.dev();
-    for ancestor in directory.canonicalize()?.ancestors().skip(1) {
-        match File::open(ancestor) {
-            Ok(file) if file.metadata()?.dev() == volume => file.sync_all()?,
-            Err(error) if error.kind() != io::ErrorKind::PermissionDenied => return Err(error),
-            _ => break,
-        }
-    }
-    Ok(())
 }

@@ -5,9 +5,9 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use blockraft_platform::Errno;
 use blockraft_table::table::{Cause, ReadError};
 use rocksdb::ErrorKind;
-use rustix::io::Errno;
 
 /// Whether a database was found damaged. A file beside its folder keeps the finding for the next process.
 #[derive(Debug)]

@@ -99,23 +99,40 @@ pub(crate) fn bind(listen: SocketAddr, buffer_bytes: usize) -> io::Result<UdpSoc
     if listen.is_ipv6() {
         socket.set_only_v6(false)?;
     }
-    socket.set_recv_buffer_size(buffer_bytes)?;
-    socket.set_send_buffer_size(buffer_bytes)?;
+    set_largest(buffer_bytes, |bytes| socket.set_recv_buffer_size(bytes))?;
+    set_largest(buffer_bytes, |bytes| socket.set_send_buffer_size(bytes))?;
     let granted = payload_bytes(socket.recv_buffer_size()?.min(socket.send_buffer_size()?));
     if granted < buffer_bytes {
         // Linux's default limits are this low, and they hold for every socket.
         static TOLD: Once = Once::new();
-        let advice = "for full speed under load, raise net.core.rmem_max and net.core.wmem_max";
+        let advice = if cfg!(target_os = "linux") {
+            "for full speed under load, raise net.core.rmem_max and net.core.wmem_max"
+        } else {
+            "for full speed under load, raise the system's limit, which is kern.ipc.maxsockbuf on macOS and BSD"
+        };
         TOLD.call_once(|| tracing::info!(asked = buffer_bytes, granted, advice, "small_socket_buffers"));
     }
     socket.bind(&listen.into())?;
     Ok(socket.into())
 }
 
+/// Halves a buffer size until it is accepted. Linux reduces a size above its limit, but macOS and BSD refuse it.
+fn set_largest(mut bytes: usize, set: impl Fn(usize) -> io::Result<()>) -> io::Result<()> {
+    loop {
+        match set(bytes) {
+            Err(_) if BUFFER_BYTES_MIN <= bytes / 2 => bytes /= 2,
+            result => return result,
+        }
+    }
+}
+
 /// The usable size of a buffer: Linux doubles the requested size for bookkeeping, and reports the double.
 const fn payload_bytes(said: usize) -> usize {
     if cfg!(target_os = "linux") { said / 2 } else { said }
 }
+
+/// Every system grants this much, so a refusal has another cause.
+const BUFFER_BYTES_MIN: usize = 32 << 10;
 
 #[cfg(test)]
 mod tests;

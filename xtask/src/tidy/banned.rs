@@ -12,7 +12,8 @@ use crate::workspace::Member;
 
 pub(crate) fn check(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
-    let low = |member: &&Member| member.floor.is_some_and(|floor| floor < 2);
+    // The adapters of floor 2 share their system calls through `blockraft-platform`, which no lower floor can use.
+    let low = |member: &&Member| member.floor.is_some_and(|floor| floor < 2) && member.name != "blockraft-platform";
     for member in tree.members.iter().filter(low) {
         findings.extend(clippy_configuration(tree, member));
         let sources = member.folder.join("src");

@@ -3,13 +3,15 @@
 use core::ops::Range;
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, IoSlice};
-use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
 
+use blockraft_platform::{FileExt, Volume, open_lock_file, sync_parent};
 use parking_lot::Mutex;
+#[cfg(unix)]
 use rustix::buffer::spare_capacity;
+#[cfg(unix)]
 use rustix::io::{pread, pwritev, retry_on_intr};
 
 use super::seam::{Disk, DiskFile};
@@ -19,6 +21,7 @@ use super::streaming::Streaming;
 #[derive(Debug)]
 pub struct DirectoryDisk {
     path: PathBuf,
+    #[cfg(unix)]
     directory: File,
     lock: File,
 }
@@ -41,16 +44,21 @@ impl DirectoryDisk {
     pub fn open(path: impl AsRef<Path>) -> io::Result<Self> {
         let path = path.as_ref().to_path_buf();
         fs::create_dir_all(&path)?;
-        let lock = OpenOptions::new().create(true).truncate(false).write(true).open(path.join(LOCK))?;
+        let lock = open_lock_file(&path.join(LOCK))?;
         lock.try_lock().map_err(|error| match error {
             TryLockError::WouldBlock => io::ErrorKind::WouldBlock.into(),
             TryLockError::Error(error) => error,
         })?;
+        #[cfg(unix)]
         let directory = File::open(&path)?;
         // The directory itself must survive a power cut, or its segments are lost.
-        let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
-        File::open(parent)?.sync_all()?;
-        Ok(Self { path, directory, lock })
+        sync_parent(&path)?;
+        Ok(Self {
+            path,
+            #[cfg(unix)]
+            directory,
+            lock,
+        })
     }
 }
 
@@ -82,12 +90,19 @@ impl Disk for DirectoryDisk {
     }
 
     fn sync_directory(&self) -> io::Result<()> {
-        self.directory.sync_all()
+        // The open descriptor also works when the process can't open another file.
+        #[cfg(unix)]
+        return self.directory.sync_all();
+        #[cfg(windows)]
+        blockraft_platform::sync_directory(&self.path)
     }
 
     fn free_bytes(&self) -> io::Result<u64> {
-        let stat = rustix::fs::fstatvfs(&self.directory)?;
-        Ok(stat.f_bavail.saturating_mul(stat.f_frsize))
+        #[cfg(unix)]
+        let volume = Volume::of(&self.directory)?;
+        #[cfg(windows)]
+        let volume = Volume::at(&self.path)?;
+        Ok(volume.free_bytes)
     }
 
     fn random(&self) -> [u8; 8] {
@@ -121,6 +136,7 @@ impl DiskFile for RealFile {
         Ok(done)
     }
 
+    #[cfg(unix)]
     fn read_to_vec_at(&self, length: usize, offset: u64) -> io::Result<Vec<u8>> {
         let mut bytes = Vec::with_capacity(length);
         while bytes.len() < length {
@@ -138,8 +154,7 @@ impl DiskFile for RealFile {
     }
 
     fn write_parts_at(&self, parts: &[&[u8]], offset: u64) -> io::Result<()> {
-        // `pwritev` passes on only as many parts as the system accepts in one call.
-        let end = write_all(parts, offset, |slices, from| Ok(retry_on_intr(|| pwritev(&self.file, slices, from))?))?;
+        let end = write_all(parts, offset, |slices, from| write_some(&self.file, slices, from))?;
         if offset < end {
             self.streaming.lock().written(offset..end, Instant::now());
         }
@@ -193,6 +208,17 @@ fn write_all(
         offset += written as u64;
     }
     Ok(offset)
+}
+
+/// `pwritev` passes on only as many parts as the system accepts in one call.
+#[cfg(unix)]
+fn write_some(file: &File, slices: &[IoSlice<'_>], offset: u64) -> io::Result<usize> {
+    Ok(retry_on_intr(|| pwritev(file, slices, offset))?)
+}
+
+#[cfg(windows)]
+fn write_some(file: &File, slices: &[IoSlice<'_>], offset: u64) -> io::Result<usize> {
+    slices.first().map_or(Ok(0), |first| file.write_all_at(first, offset).map(|()| first.len()))
 }
 
 #[cfg(any(target_os = "linux", target_os = "android"))]

@@ -9,10 +9,10 @@ use std::num::NonZeroU32;
 use std::ops::Range;
 use std::sync::Arc;
 
+use blockraft_platform::Errno;
 use parking_lot::Mutex;
 use rand_xoshiro::SplitMix64;
 use rand_xoshiro::rand_core::{RngCore, SeedableRng};
-use rustix::io::Errno;
 
 use super::seam::{Disk, DiskFile};
 

@@ -5,7 +5,7 @@ use std::io;
 use std::num::NonZeroU32;
 use std::sync::Arc;
 
-use rustix::io::Errno;
+use blockraft_platform::Errno;
 
 /// A directory.
 ///

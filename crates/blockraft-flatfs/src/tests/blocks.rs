@@ -2,9 +2,11 @@
 
 use std::fs::{self, File};
 use std::io::ErrorKind;
+#[cfg(unix)]
 use std::os::unix::fs::{MetadataExt, symlink};
 
 use blockraft_flatfs_layout::sharding::DEFAULT_SHARDING;
+use blockraft_platform::Volume;
 use blockraft_raft_blocks::CidStore;
 use cid::Cid;
 use cid::multihash::Multihash;
@@ -12,7 +14,7 @@ use futures::executor::block_on;
 
 use crate::file_system::FileSystem;
 use crate::listing::RAW;
-use crate::space::{Space, Volume};
+use crate::space::Space;
 use crate::store::Flatfs;
 use crate::tests::sample::{FILE, kind, new_store, place, put, raw, sample, write};
 
@@ -54,7 +56,10 @@ fn only_a_change_touches_a_block_file_or_deletes_the_size_that_kubo_cached() {
         write(&directory, FILE, &sample().1);
         let stamp = || {
             let file = fs::metadata(directory.path().join(FILE)).unwrap();
-            (file.ino(), file.ctime(), file.ctime_nsec(), file.modified().unwrap())
+            #[cfg(unix)]
+            return (file.ino(), file.ctime(), file.ctime_nsec(), file.modified().unwrap());
+            #[cfg(windows)]
+            file.modified().unwrap()
         };
         let (before, cid) = (stamp(), sample().0);
         let store = Flatfs::open(&directory).unwrap().with_reserve(0);
@@ -93,7 +98,8 @@ fn a_huge_file_is_an_error_until_a_put_replaces_it() {
 
 #[test]
 fn an_unreadable_block_is_an_error_and_not_absent() {
-    for obstacle in ["X3".to_owned(), format!("{FILE}/file")] {
+    // To Windows, a path through a file is not found. A writable store refuses such a file when it opens.
+    for obstacle in [format!("{FILE}/file")].into_iter().chain(cfg!(unix).then(|| "X3".to_owned())) {
         let (directory, store) = new_store();
         write(&directory, &obstacle, b"");
         let cid = sample().0;
@@ -102,6 +108,7 @@ fn an_unreadable_block_is_an_error_and_not_absent() {
     }
 }
 
+#[cfg(unix)]
 #[test]
 fn a_failed_put_leaves_no_temporary_file() {
     let (directory, store) = new_store();

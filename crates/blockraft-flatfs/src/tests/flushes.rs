@@ -9,9 +9,11 @@ use std::time::SystemTime;
 use blockraft_raft_blocks::CidStore;
 use futures::executor::block_on;
 
-use crate::directory::Access;
+use crate::access::Access;
+use crate::directory::Directory;
 use crate::file_system::FileSystem;
-use crate::tests::sample::{FILE, KEY, kind, new_store, open_without_syncfs, put, raw, sample, write};
+use crate::store::Flatfs;
+use crate::tests::sample::{FILE, KEY, kind, new_store, put, raw, sample, write};
 
 #[test]
 fn syncfs_is_used_only_on_known_file_systems() {
@@ -25,7 +27,7 @@ fn syncfs_is_used_only_on_known_file_systems() {
         assert_eq!(FileSystem::from_magic(magic), expected, "{name}");
     }
     #[cfg(target_os = "linux")]
-    assert_eq!(FileSystem::of(&File::open("/proc").unwrap()).unwrap(), FileSystem::Other);
+    assert_eq!(FileSystem::of(&crate::root::Root(File::open("/proc").unwrap())).unwrap(), FileSystem::Other);
 }
 
 #[test]
@@ -118,6 +120,13 @@ fn without_a_reliable_eviction_a_put_rewrites_a_file_from_before_the_open() {
     set_modified(&file, SystemTime::now());
     put(&store, sample()).unwrap();
     assert_eq!(inode(), second);
+}
+
+/// Opens a store as if it were on FUSE.
+fn open_without_syncfs(path: impl AsRef<Path>, access: Access) -> Flatfs {
+    let mut directory = Directory::open(path.as_ref(), access).unwrap();
+    directory.file_system = FileSystem::Other;
+    Flatfs::new(directory).with_reserve(0)
 }
 
 /// A link to itself can't be opened, which shows whether a flush visits it.

@@ -1,7 +1,8 @@
 //! File names, and the listing.
 
 use std::collections::BTreeSet;
-use std::fs::{self, Permissions};
+use std::fs;
+#[cfg(unix)]
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::Path;
 
@@ -53,6 +54,7 @@ fn the_listing_has_every_block_and_skips_other_files() {
     for hidden in [format!("X3/._{KEY}.data"), format!("._{KEY}.data"), format!(".Trash/{KEY}.data")] {
         write(&directory, &hidden, b"attributes");
     }
+    #[cfg(unix)]
     symlink("nowhere", directory.path().join("backup")).unwrap();
     let mut listed: Vec<Cid> = store.cids().map(Result::unwrap).collect();
     listed.sort();
@@ -72,17 +74,19 @@ fn the_listing_reports_a_misnamed_or_misplaced_file_and_continues() {
         write(&directory, &file, b"");
         let (cids, errors): (Vec<_>, Vec<_>) = store.cids().partition(Result::is_ok);
         assert_eq!((cids.len(), errors.len()), (1, 1));
-        let message = errors[0].as_ref().unwrap_err().to_string();
+        let message = errors[0].as_ref().unwrap_err().to_string().replace('\\', "/");
         assert!(message.contains(&file) && message.contains(advice), "{message}");
     }
 }
 
 #[test]
 fn the_listing_reports_a_block_exactly_if_it_cannot_be_read() {
-    let obstacles: [fn(&Path); 3] = [
+    let obstacles: [fn(&Path); _] = [
         // This is no obstacle for root.
-        |file| fs::set_permissions(file, Permissions::from_mode(0o000)).unwrap(),
+        #[cfg(unix)]
+        |file| fs::set_permissions(file, fs::Permissions::from_mode(0o000)).unwrap(),
         |file| fs::remove_file(file).and_then(|()| fs::create_dir(file)).unwrap(),
+        #[cfg(unix)]
         |file| fs::remove_file(file).and_then(|()| symlink(file, file)).unwrap(),
     ];
     for obstruct in obstacles {
@@ -93,7 +97,7 @@ fn the_listing_reports_a_block_exactly_if_it_cannot_be_read() {
         obstruct(&file);
         let errors = Vec::from_iter(store.cids().filter_map(Result::err));
         assert_eq!(errors.len(), usize::from(fs::read(&file).is_err()));
-        assert!(errors.iter().all(|error| error.to_string().contains(FILE)));
+        assert!(errors.iter().all(|error| error.to_string().contains(KEY)));
         assert_eq!(store.cids().count(), 2);
     }
 }

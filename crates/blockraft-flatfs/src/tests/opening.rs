@@ -1,14 +1,17 @@
 //! Which directories open, and for whom.
 
-use std::fs::{self, Permissions};
+use std::fs;
 use std::io::{self, ErrorKind};
+#[cfg(unix)]
 use std::os::unix::fs::{PermissionsExt, symlink};
 
 use blockraft_raft_blocks::{Bytes, CidStore, cid_of};
 use futures::executor::block_on;
 
 use crate::store::Flatfs;
-use crate::tests::sample::{new_store, put, sample, write};
+use crate::tests::sample::{new_store, write};
+#[cfg(unix)]
+use crate::tests::sample::{put, sample};
 
 #[test]
 fn a_foreign_directory_is_refused_and_left_unchanged() {
@@ -65,6 +68,7 @@ fn a_directory_is_locked_until_the_last_clone_is_dropped_and_then_loses_its_temp
     assert!(!directory.path().join(".temp/0").exists());
 }
 
+#[cfg(unix)]
 #[test]
 fn a_shard_directory_that_would_refuse_a_put_is_named_at_the_start() {
     for (target, kind) in [
@@ -85,6 +89,7 @@ fn a_shard_directory_that_would_refuse_a_put_is_named_at_the_start() {
     }
 }
 
+#[cfg(unix)]
 #[test]
 fn a_shard_directory_may_be_a_link_within_the_volume() {
     let (directory, store) = new_store();
@@ -96,6 +101,7 @@ fn a_shard_directory_may_be_a_link_within_the_volume() {
     assert_eq!(store.cids().map(Result::unwrap).count(), 1);
 }
 
+#[cfg(unix)]
 #[test]
 fn a_store_opens_exactly_if_its_directories_are_writable() {
     for name in [".", "X3"] {
@@ -104,11 +110,11 @@ fn a_store_opens_exactly_if_its_directories_are_writable() {
         drop(store);
         fs::remove_dir(directory.path().join(".temp")).unwrap();
         let path = directory.path().join(name);
-        fs::set_permissions(&path, Permissions::from_mode(0o555)).unwrap();
+        fs::set_permissions(&path, fs::Permissions::from_mode(0o555)).unwrap();
         // Root may still write.
         let expected = fs::write(path.join("probe"), "").map_err(|error| error.kind());
         assert_eq!(Flatfs::open(&directory).map(drop).map_err(|error| error.kind()), expected);
         Flatfs::open_read_only(&directory).unwrap();
-        fs::set_permissions(&path, Permissions::from_mode(0o755)).unwrap();
+        fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
     }
 }

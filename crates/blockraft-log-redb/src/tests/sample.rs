@@ -119,8 +119,10 @@ pub(super) fn content(log: &dyn LogStore) -> Result<Option<(LogState, Vec<Entry>
     Ok(Some((state, entries)))
 }
 
+/// The files, without the lock file of Windows.
 pub(super) fn files(directory: &Path) -> BTreeMap<OsString, Vec<u8>> {
     let entries = fs::read_dir(directory).unwrap().map(Result::unwrap).filter(|entry| entry.path().is_file());
+    let entries = entries.filter(|entry| entry.file_name() != "log.lock");
     entries.map(|entry| (entry.file_name(), fs::read(entry.path()).unwrap())).collect()
 }
 

@@ -4,6 +4,8 @@ use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read, Write};
 use std::path::Path;
 
+use blockraft_platform::sync_parent;
+
 /// Returns [`DAMAGED`] for a damaged file, because a part of a label could look like the label of another group.
 pub(super) fn read(path: &Path) -> io::Result<Option<String>> {
     let file = match File::open(path) {
@@ -30,12 +32,7 @@ pub(super) fn write(path: &Path, label: &str) -> io::Result<()> {
     file.sync_all()?;
     drop(file);
     fs::rename(&temporary, path)?;
-    // Windows can't sync a directory. If the new label is lost, the member verifies every block.
-    if cfg!(unix) {
-        let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty());
-        File::open(directory.unwrap_or(Path::new(".")))?.sync_all()?;
-    }
-    Ok(())
+    sync_parent(path)
 }
 
 fn is_valid(label: &str) -> bool {

@@ -46,6 +46,8 @@ fn the_in_memory_blockstore_conforms_without_a_runtime() {
 
 /// Replaces `directory` with a copy of its files. Taken while the store is open, the copy is what a killed process leaves.
 fn crash(directory: &mut TempDir, store: impl Sized) -> StoreResult<()> {
+    // Windows can't copy a locked file, so the store is closed first there.
+    let store = cfg!(unix).then_some(store);
     let copy = tempdir()?;
     for entry in fs::read_dir(&directory)? {
         let entry = entry?;

@@ -6,12 +6,12 @@ use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::{self, Path, PathBuf};
 
 use blockraft_peers::durable_file;
+use blockraft_platform::{Volume, open_lock_file, sync_directory};
 use tokio::sync::oneshot;
 
 use crate::schema::TYPES;
 use crate::schema::items::SNAPSHOT_TYPES;
 use crate::storage::files::{FENCED, FROM_BACKUP, Files, RESTORING, ROLLED_BACK, SNAPSHOT, TEMPORARY, UNDONE, WITNESS};
-#[cfg(unix)]
 use crate::storage::volume;
 
 pub(crate) struct Directory {
@@ -27,17 +27,16 @@ impl Directory {
         let path = path::absolute(path)?;
         let missing = path.ancestors().take_while(|folder| matches!(folder.try_exists(), Ok(false))).count();
         fs::create_dir_all(&path)?;
-        path.ancestors().skip(1).take(missing).try_for_each(|parent| File::open(parent)?.sync_all())?;
-        let lock = File::options().append(true).create(true).open(path.join("lock"))?;
+        path.ancestors().skip(1).take(missing).try_for_each(sync_directory)?;
+        let lock = open_lock_file(&path.join("lock"))?;
         lock.try_lock().map_err(|error| match error {
             TryLockError::WouldBlock => io::Error::other("a running member uses this directory"),
             TryLockError::Error(error) => error,
         })?;
         remove_temporary_files(&path)?;
-        #[cfg(unix)]
         volume::release_reserve_if_full(&path.join(RESERVE));
         // A killed process may have left a rename or a removal that a power cut would still undo.
-        File::open(&path)?.sync_all()?;
+        sync_directory(&path)?;
         Ok(Self { path, _lock: lock, _in_use: in_use })
     }
 
@@ -62,7 +61,8 @@ impl Files for Directory {
     }
 
     fn append(&self, name: &str, bytes: &[u8]) -> io::Result<()> {
-        append_synced(&File::options().append(true).create(true).open(self.path.join(name))?, bytes)
+        let path = self.path.join(name);
+        append_synced(&File::options().append(true).create(true).open(&path)?, &path, bytes)
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
@@ -73,7 +73,6 @@ impl Files for Directory {
         durable_file::remove(&self.path.join(name))
     }
 
-    #[cfg(unix)]
     fn log_space(&self) -> Option<u64> {
         volume::keep_reserve(&self.path.join(RESERVE));
         volume::log_space(&self.log_path())
@@ -136,11 +135,9 @@ impl fmt::Display for Directory {
 }
 
 /// Writes and syncs `bytes`. A large write leaves some free space, because a failed write to the log stops the member.
-pub(crate) fn append_synced(mut file: &File, bytes: &[u8]) -> io::Result<()> {
-    #[cfg(unix)]
-    if let Ok(disk) = rustix::fs::fstatvfs(file) {
-        let [available, size] = [disk.f_bavail, disk.f_blocks].map(|blocks| blocks.saturating_mul(disk.f_frsize));
-        check_reserve(file.metadata()?.len(), bytes.len() as u64, available, size)?;
+pub(crate) fn append_synced(mut file: &File, path: &Path, bytes: &[u8]) -> io::Result<()> {
+    if let Ok(volume) = Volume::at(path) {
+        check_reserve(file.metadata()?.len(), bytes.len() as u64, volume.free_bytes, volume.bytes)?;
     }
     file.write_all(bytes)?;
     // A single sync at the end of a large snapshot would hold up the syncs of the log.
@@ -149,7 +146,6 @@ pub(crate) fn append_synced(mut file: &File, bytes: &[u8]) -> io::Result<()> {
 
 /// The reserve grows with the file, since a small snapshot is done quickly, and lets a nearly full disk compact its log.
 /// File systems that don't know their size report zero, and have no reserve.
-#[cfg(unix)]
 fn check_reserve(written: u64, bytes: u64, available: u64, size: u64) -> io::Result<()> {
     const LARGE_BYTES_MIN: u64 = 64 << 10;
     const RESERVE_BYTES_MAX: u64 = 64 << 20;
@@ -163,7 +159,6 @@ fn check_reserve(written: u64, bytes: u64, available: u64, size: u64) -> io::Res
 }
 
 #[cfg(test)]
-#[cfg(unix)]
 mod tests {
     use super::check_reserve;
 

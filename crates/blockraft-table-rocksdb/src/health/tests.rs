@@ -4,8 +4,8 @@ use std::cell::Cell;
 use std::io;
 use std::path::Path;
 
+use blockraft_platform::Errno;
 use blockraft_table::table::ReadError;
-use rustix::io::Errno;
 
 use super::Health;
 

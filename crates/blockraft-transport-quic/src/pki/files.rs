@@ -1,11 +1,13 @@
 //! Private keys on disk, readable only by the owner, and certificates.
 
-use std::fs::{self, File, Metadata, OpenOptions};
+use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt};
+#[cfg(unix)]
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use blockraft_input::text;
+use blockraft_platform::sync_parent;
 use thiserror::Error;
 
 use crate::pki::credentials::{Credentials, certificate_with_key};
@@ -34,6 +36,8 @@ pub enum ReadSecretError {
 
 /// Writes a new file, readable only by its owner (mode 0600), and syncs file and directory.
 ///
+/// On Windows, the file inherits the access rights of its directory, so keep that private.
+///
 /// # Errors
 ///
 /// An existing file is never overwritten: the error is [`io::ErrorKind::AlreadyExists`]. If the write or a sync fails,
@@ -42,14 +46,16 @@ pub fn write_secret(path: &Path, secret: &[u8]) -> io::Result<()> {
     create_or_remove(path, |mut file| {
         file.write_all(secret)?;
         file.sync_all()?;
-        let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
-        File::open(directory)?.sync_all()
+        sync_parent(path)
     })
 }
 
 /// Creates a private file, and removes it if `fill` fails: it may read back intact although the disk lacks its contents.
 fn create_or_remove(path: &Path, fill: impl FnOnce(File) -> io::Result<()>) -> io::Result<()> {
-    let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
+    let mut options = OpenOptions::new();
+    #[cfg(unix)]
+    options.mode(0o600);
+    let file = options.write(true).create_new(true).open(path)?;
     fill(file).inspect_err(|_| {
         let _first_error_is_reported = fs::remove_file(path);
     })
@@ -60,14 +66,10 @@ fn create_or_remove(path: &Path, fill: impl FnOnce(File) -> io::Result<()>) -> i
 /// # Errors
 ///
 /// [`ReadSecretError::Exposed`] when the permissions were opened since, other than to the group of a whole volume.
+/// On Windows, they aren't checked.
 pub fn read_secret(path: &Path) -> Result<String, ReadSecretError> {
-    let failed = |source| ReadSecretError::Io { path: path.to_owned(), source };
-    let file = fs::metadata(path).map_err(failed)?;
-    let mode = file.permissions().mode() & 0o777;
-    let allowed = if is_opened_to_volume_group(path, &file) { 0o770 } else { 0o700 };
-    if mode & !allowed != 0 {
-        return Err(ReadSecretError::Exposed { path: path.to_owned(), mode });
-    }
+    #[cfg(unix)]
+    check_private(path)?;
     read(path)
 }
 
@@ -93,13 +95,23 @@ fn read(path: &Path) -> Result<String, ReadSecretError> {
     text.map_err(|source| ReadSecretError::Io { path: path.to_owned(), source })
 }
 
+#[cfg(unix)]
+fn check_private(path: &Path) -> Result<(), ReadSecretError> {
+    let file = fs::metadata(path).map_err(|source| ReadSecretError::Io { path: path.to_owned(), source })?;
+    let mode = file.mode() & 0o777;
+    let allowed = if is_opened_to_volume_group(path, &file) { 0o770 } else { 0o700 };
+    if mode & !allowed == 0 { Ok(()) } else { Err(ReadSecretError::Exposed { path: path.to_owned(), mode }) }
+}
+
 /// Whether the volume belongs to a group, as with Kubernetes' `fsGroup`: folders hand their group down to new files.
 /// Each mount gives the group the rights of the owner, so an operator can't take the rights back.
-fn is_opened_to_volume_group(path: &Path, file: &Metadata) -> bool {
+#[cfg(unix)]
+fn is_opened_to_volume_group(path: &Path, file: &fs::Metadata) -> bool {
     let folder = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
     fs::metadata(folder).is_ok_and(|folder| folder.mode() & SETGID != 0 && folder.gid() == file.gid())
 }
 
+#[cfg(unix)]
 const SETGID: u32 = 0o2000;
 
 #[cfg(test)]

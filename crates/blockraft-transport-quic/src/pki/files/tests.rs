@@ -1,5 +1,7 @@
+#[cfg(unix)]
 use std::fs;
 use std::io::{ErrorKind, Write};
+#[cfg(unix)]
 use std::os::unix::fs::PermissionsExt;
 
 use crate::pki::files::{ReadSecretError, create_or_remove, read_secret, write_secret};
@@ -9,6 +11,7 @@ fn a_secret_is_its_owners_alone_and_never_overwritten() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("node.key");
     write_secret(&path, b"secret").unwrap();
+    #[cfg(unix)]
     assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
     assert_eq!(read_secret(&path).unwrap(), "secret");
     assert_eq!(write_secret(&path, b"other").unwrap_err().kind(), ErrorKind::AlreadyExists);
@@ -34,6 +37,7 @@ fn a_secret_that_others_may_read_is_refused() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("node.key");
     write_secret(&path, b"secret").unwrap();
+    #[cfg(unix)]
     for mode in [0o640, 0o604, 0o620] {
         fs::set_permissions(&path, fs::Permissions::from_mode(mode)).unwrap();
         assert!(matches!(read_secret(&path), Err(ReadSecretError::Exposed { mode: found, .. }) if found == mode));
@@ -50,6 +54,7 @@ fn a_secret_that_was_saved_on_windows_is_read() {
 }
 
 /// Kubernetes does the same to a volume with `fsGroup`, at each mount.
+#[cfg(unix)]
 #[test]
 fn a_secret_on_a_volume_of_a_group_may_be_read_by_that_group_alone() {
     let directory = tempfile::tempdir().unwrap();

@@ -1,0 +1,109 @@
+//! Kubo's lock on Unix.
+//!
+//! Kubo takes an exclusive POSIX lock on `repo.lock`, and deletes the file when it exits. A shared lock keeps it out, and still
+//! allows other stores in the same repository. The file is never deleted here: Kubo accepts one that nobody has locked.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File, Metadata, Permissions};
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::{MetadataExt, PermissionsExt, fchown};
+use std::path::Path;
+
+use parking_lot::Mutex;
+use rustix::fs::{FlockOperation, Mode, OFlags, fcntl_lock};
+use rustix::io::Errno;
+
+use crate::access::Access;
+
+/// One share of this process's lock on a `repo.lock`.
+#[derive(Debug)]
+pub(crate) struct RepoLock(FileId);
+
+impl RepoLock {
+    /// `None` if `repository` has no lock file that this process can open or create, or its file system has no locks.
+    pub(crate) fn acquire(repository: &Path, access: Access) -> io::Result<Option<Self>> {
+        let path = repository.join("repo.lock");
+        let current_id = || fs::metadata(&path).ok().as_ref().map(file_id);
+        let mut held = HELD.lock();
+        if let Some(id) = current_id()
+            && let Some(lock) = held.get_mut(&id)
+        {
+            lock.shares += 1;
+            return Ok(Some(Self(id)));
+        }
+        for _ in 0..ATTEMPTS {
+            let Some(file) = open(repository, &path, access)? else { return Ok(None) };
+            match fcntl_lock(&file, FlockOperation::NonBlockingLockShared) {
+                Ok(()) => {}
+                Err(Errno::AGAIN | Errno::ACCESS) => break,
+                // Kubo can't take its lock either, and so doesn't start.
+                Err(_) => return Ok(None),
+            }
+            // A Kubo that was exiting may have deleted the file since it was opened.
+            let id = file_id(&file.metadata()?);
+            if current_id() == Some(id) {
+                held.insert(id, Held { _file: file, shares: 1 });
+                return Ok(Some(Self(id)));
+            }
+        }
+        Err(io::Error::new(ErrorKind::ResourceBusy, "Kubo holds `repo.lock`: stop its daemon first"))
+    }
+}
+
+impl Drop for RepoLock {
+    fn drop(&mut self) {
+        let mut held = HELD.lock();
+        let Some(lock) = held.get_mut(&self.0) else { return };
+        lock.shares -= 1;
+        if lock.shares == 0 {
+            held.remove(&self.0);
+        }
+    }
+}
+
+fn open(repository: &Path, path: &Path, access: Access) -> io::Result<Option<File>> {
+    let open = |flags| {
+        let flags = flags | OFlags::RDONLY | OFlags::CLOEXEC | OFlags::NONBLOCK;
+        rustix::fs::open(path, flags, Mode::from_raw_mode(0o600)).map(File::from)
+    };
+    let is_kubo_repository = || repository.join("datastore_spec").try_exists().unwrap_or(false);
+    let file = match open(OFlags::empty()) {
+        Err(Errno::NOENT) if access == Access::ReadWrite && is_kubo_repository() => {
+            // `EXCL` follows no symbolic link, so only a file that is really new changes its owner.
+            let created = open(OFlags::CREATE | OFlags::EXCL).inspect(|file| hand_over(file, repository));
+            created.or_else(|error| if error == Errno::EXIST { open(OFlags::empty()) } else { Err(error) })
+        }
+        file => file,
+    };
+    match file {
+        Ok(file) => Ok(Some(file)),
+        // A store must open without access to its parent, and on a full volume so that blocks can be deleted.
+        Err(Errno::NOENT | Errno::ACCESS | Errno::PERM | Errno::ROFS | Errno::NOSPC | Errno::DQUOT) => Ok(None),
+        Err(error) => Err(io::Error::new(error.kind(), format!("{}: {error}", path.display()))),
+    }
+}
+
+/// Kubo opens the file for writing, and may run as another user. Only root can change the owner.
+fn hand_over(file: &File, repository: &Path) {
+    let Ok(repository) = fs::metadata(repository) else { return };
+    let _ = fchown(file, Some(repository.uid()), Some(repository.gid()))
+        .or_else(|_| fchown(file, None, Some(repository.gid())));
+    let _ = file.set_permissions(Permissions::from_mode(repository.mode() & 0o666));
+}
+
+fn file_id(file: &Metadata) -> FileId {
+    (file.dev(), file.ino())
+}
+
+/// The device and the inode.
+type FileId = (u64, u64);
+
+struct Held {
+    _file: File,
+    shares: usize,
+}
+
+/// A process loses its POSIX lock when it closes any descriptor of the file, so all stores share one.
+static HELD: Mutex<BTreeMap<FileId, Held>> = Mutex::new(BTreeMap::new());
+
+const ATTEMPTS: usize = 3;

@@ -1,0 +1,35 @@
+//! Kubo's lock on Windows, where it opens `repo.lock` without sharing, to be deleted on close.
+//!
+//! A handle that doesn't allow deletion keeps it out, and still allows other stores in the same repository.
+
+use std::fs::File;
+use std::io::{self, ErrorKind};
+use std::os::windows::fs::OpenOptionsExt;
+use std::path::Path;
+
+use crate::access::Access;
+
+#[derive(Debug)]
+pub(crate) struct RepoLock {
+    _file: File,
+}
+
+impl RepoLock {
+    /// `None` if `repository` has no lock file that this process can open or create.
+    pub(crate) fn acquire(repository: &Path, access: Access) -> io::Result<Option<Self>> {
+        let creates = access == Access::ReadWrite && repository.join("datastore_spec").try_exists().unwrap_or(false);
+        let mut options = File::options();
+        options.read(true).write(creates).create(creates).share_mode(FILE_SHARE_READ | FILE_SHARE_WRITE);
+        match options.open(repository.join("repo.lock")) {
+            Err(error) if error.raw_os_error() == Some(ERROR_SHARING_VIOLATION) => {
+                Err(io::Error::new(ErrorKind::ResourceBusy, "Kubo holds `repo.lock`: stop its daemon first"))
+            }
+            // A store must open without access to its parent, and on a full volume so that blocks can be deleted.
+            file => Ok(file.ok().map(|file| Self { _file: file })),
+        }
+    }
+}
+
+const FILE_SHARE_READ: u32 = 0x1;
+const FILE_SHARE_WRITE: u32 = 0x2;
+const ERROR_SHARING_VIOLATION: i32 = 32;

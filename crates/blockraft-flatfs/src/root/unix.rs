@@ -1,0 +1,93 @@
+//! Calls relative to the descriptor of the directory, which also holds the lock.
+
+use std::fs::{File, TryLockError};
+use std::io;
+use std::path::Path;
+
+use blockraft_platform::Volume;
+use rustix::fs::{AtFlags, FileType, Mode, OFlags, mkdirat, openat, renameat, statat, unlinkat};
+use rustix::io::Errno;
+
+use crate::access::Access;
+
+/// `syncfs` reports the write errors since this was opened.
+#[derive(Debug)]
+pub(crate) struct Root(pub(crate) File);
+
+impl Root {
+    /// Unix locks the directory itself.
+    pub(crate) const LOCK_FILE: Option<&str> = None;
+
+    pub(crate) fn lock(path: &Path, _: Access) -> Result<Self, TryLockError> {
+        let directory = File::open(path).map_err(TryLockError::Error)?;
+        directory.try_lock()?;
+        Ok(Self(directory))
+    }
+
+    /// `None` if the path isn't a regular file.
+    pub(crate) fn length(&self, path: &str) -> io::Result<Option<u64>> {
+        let stat = statat(&self.0, path, AtFlags::empty())?;
+        Ok((FileType::from_raw_mode(stat.st_mode) == FileType::RegularFile).then_some(stat.st_size.unsigned_abs()))
+    }
+
+    pub(crate) fn open_to_read(&self, path: &str) -> io::Result<File> {
+        // Only a file's owner may skip the update of its access time.
+        let file = self.open(path, OFlags::RDONLY | NO_ACCESS_TIME);
+        Ok(file.or_else(|error| if error == Errno::PERM { self.open(path, OFlags::RDONLY) } else { Err(error) })?)
+    }
+
+    pub(crate) fn open_to_write(&self, path: &str) -> io::Result<File> {
+        Ok(self.open(path, OFlags::WRONLY)?)
+    }
+
+    pub(crate) fn create_new(&self, path: &str) -> io::Result<File> {
+        let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | OFlags::CLOEXEC;
+        Ok(openat(&self.0, path, flags, Mode::from_raw_mode(0o666))?.into())
+    }
+
+    pub(crate) fn create_directory(&self, path: &str) -> io::Result<()> {
+        Ok(mkdirat(&self.0, path, Mode::from_raw_mode(0o755))?)
+    }
+
+    pub(crate) fn rename(&self, from: &str, to: &str) -> io::Result<()> {
+        Ok(renameat(&self.0, from, &self.0, to)?)
+    }
+
+    pub(crate) fn remove(&self, path: &str) -> io::Result<()> {
+        Ok(unlinkat(&self.0, path, AtFlags::empty())?)
+    }
+
+    /// Syncs the directory's entries, and empties the drive's cache.
+    pub(crate) fn sync(&self) -> io::Result<()> {
+        self.0.sync_all()
+    }
+
+    pub(crate) fn volume(&self) -> io::Result<Volume> {
+        Volume::of(&self.0)
+    }
+
+    fn open(&self, path: &str, flags: OFlags) -> Result<File, Errno> {
+        openat(&self.0, path, flags | OPEN, Mode::empty()).map(File::from)
+    }
+}
+
+impl Drop for Root {
+    fn drop(&mut self) {
+        // A child process that is just starting holds a copy of the file, and would keep the lock.
+        let _ = self.0.unlock();
+    }
+}
+
+/// Syncs a file or a directory. On macOS, it may stay in the drive's cache until [`Root::sync`], which is far slower.
+pub(crate) fn sync_path(path: &Path, _: Access) -> io::Result<()> {
+    let file = File::from(rustix::fs::open(path, OFlags::RDONLY | OPEN, Mode::empty())?);
+    let found = file.metadata()?;
+    if found.is_file() || found.is_dir() { Ok(rustix::fs::fsync(file)?) } else { Ok(()) }
+}
+
+/// Without `NONBLOCK`, a named pipe in place of a file would block the call.
+const OPEN: OFlags = OFlags::CLOEXEC.union(OFlags::NONBLOCK);
+#[cfg(target_os = "linux")]
+const NO_ACCESS_TIME: OFlags = OFlags::NOATIME;
+#[cfg(not(target_os = "linux"))]
+const NO_ACCESS_TIME: OFlags = OFlags::empty();

@@ -1,0 +1,94 @@
+//! Calls on whole paths, with a lock file that Windows deletes when its holder exits.
+
+use std::fs::{self, File, TryLockError};
+use std::io::{self, ErrorKind};
+use std::os::windows::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+
+use blockraft_platform::{Volume, sync_directory};
+
+use crate::access::Access;
+
+#[derive(Debug)]
+pub(crate) struct Root {
+    path: PathBuf,
+    _lock: Option<File>,
+}
+
+impl Root {
+    pub(crate) const LOCK_FILE: Option<&str> = Some(LOCK);
+
+    /// A read-only store creates no lock file, so it only checks that there is no writer now.
+    pub(crate) fn lock(path: &Path, access: Access) -> Result<Self, TryLockError> {
+        fs::metadata(path).map_err(TryLockError::Error)?;
+        let mut options = File::options();
+        match access {
+            Access::ReadOnly => options.read(true),
+            Access::ReadWrite => options.write(true).create(true).custom_flags(FILE_FLAG_DELETE_ON_CLOSE),
+        };
+        let lock = match options.share_mode(0).open(path.join(LOCK)) {
+            Ok(lock) => Some(lock),
+            Err(error) if error.raw_os_error() == Some(ERROR_SHARING_VIOLATION) => {
+                return Err(TryLockError::WouldBlock);
+            }
+            Err(error) if error.kind() == ErrorKind::NotFound && access == Access::ReadOnly => None,
+            Err(error) => return Err(TryLockError::Error(error)),
+        };
+        Ok(Self { path: path.to_owned(), _lock: lock })
+    }
+
+    /// `None` if the path isn't a regular file.
+    pub(crate) fn length(&self, path: &str) -> io::Result<Option<u64>> {
+        let found = fs::metadata(self.path.join(path))?;
+        Ok(found.is_file().then_some(found.len()))
+    }
+
+    /// Opens a directory too, as Unix does.
+    pub(crate) fn open_to_read(&self, path: &str) -> io::Result<File> {
+        File::options().read(true).custom_flags(FILE_FLAG_BACKUP_SEMANTICS).open(self.path.join(path))
+    }
+
+    pub(crate) fn open_to_write(&self, path: &str) -> io::Result<File> {
+        File::options().write(true).open(self.path.join(path))
+    }
+
+    pub(crate) fn create_new(&self, path: &str) -> io::Result<File> {
+        File::create_new(self.path.join(path))
+    }
+
+    pub(crate) fn create_directory(&self, path: &str) -> io::Result<()> {
+        fs::create_dir(self.path.join(path))
+    }
+
+    pub(crate) fn rename(&self, from: &str, to: &str) -> io::Result<()> {
+        fs::rename(self.path.join(from), self.path.join(to))
+    }
+
+    pub(crate) fn remove(&self, path: &str) -> io::Result<()> {
+        fs::remove_file(self.path.join(path))
+    }
+
+    pub(crate) fn sync(&self) -> io::Result<()> {
+        sync_directory(&self.path)
+    }
+
+    pub(crate) fn volume(&self) -> io::Result<Volume> {
+        Volume::at(&self.path)
+    }
+}
+
+/// Syncs a file or a directory. That needs the right to write, which a read-only store may lack.
+pub(crate) fn sync_path(path: &Path, access: Access) -> io::Result<()> {
+    if fs::metadata(path)?.is_dir() {
+        return sync_directory(path);
+    }
+    match File::options().write(true).open(path) {
+        Err(error) if error.kind() == ErrorKind::PermissionDenied && access == Access::ReadOnly => Ok(()),
+        file => file?.sync_all(),
+    }
+}
+
+const LOCK: &str = ".lock";
+const FILE_FLAG_BACKUP_SEMANTICS: u32 = 0x0200_0000;
+const FILE_FLAG_DELETE_ON_CLOSE: u32 = 0x0400_0000;
+const ERROR_SHARING_VIOLATION: i32 = 32;

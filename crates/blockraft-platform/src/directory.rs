@@ -1,0 +1,137 @@
+//! Syncs directories, and opens their lock files.
+
+use std::fs::File;
+use std::io::{self, ErrorKind};
+use std::path::Path;
+
+/// Makes the creations, renames and removals in a directory durable.
+///
+/// # Errors
+/// Those of the file system. On Windows, it is no error if this process may add nothing to the directory, or if the file
+/// system can't sync directories, as on a network share. Nothing is synced then.
+pub fn sync_directory(path: &Path) -> io::Result<()> {
+    // Older Linux kernels write nothing for `sync_data` of a directory.
+    #[cfg(unix)]
+    return File::open(path)?.sync_all();
+    #[cfg(windows)]
+    flush_directory(path)
+}
+
+/// Syncs the directory that contains `path`.
+///
+/// # Errors
+/// As [`sync_directory`].
+pub fn sync_parent(path: &Path) -> io::Result<()> {
+    let parent = path.parent().map(|parent| if parent.as_os_str().is_empty() { Path::new(".") } else { parent });
+    parent.map_or(Ok(()), sync_directory)
+}
+
+/// Syncs a directory, and each ancestor that a process of this user may have created or changed on the way to it.
+///
+/// # Errors
+/// As [`sync_directory`].
+pub fn sync_with_ancestors(directory: &Path) -> io::Result<()> {
+    sync_directory(directory)?;
+    let volume = device(directory)?;
+    for ancestor in directory.canonicalize()?.ancestors().skip(1) {
+        if device(ancestor)? != volume {
+            break;
+        }
+        match sync_directory(ancestor) {
+            // The root directory of macOS is read-only.
+            Err(error) if matches!(error.kind(), ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem) => break,
+            synced => synced?,
+        }
+    }
+    Ok(())
+}
+
+/// Opens or creates a file in a way that every system can lock.
+///
+/// # Errors
+/// Those of the file system.
+pub fn open_lock_file(path: &Path) -> io::Result<File> {
+    File::options().write(true).create(true).truncate(false).open(path)
+}
+
+#[cfg(unix)]
+fn device(path: &Path) -> io::Result<u64> {
+    Ok(std::os::unix::fs::MetadataExt::dev(&path.metadata()?))
+}
+
+/// The standard library doesn't tell the volume, so all ancestors count as being on the same one.
+#[cfg(windows)]
+const fn device(_: &Path) -> io::Result<u64> {
+    Ok(0)
+}
+
+/// A directory opens only with backup semantics, and a flush needs one of the two rights to add an entry.
+#[cfg(windows)]
+fn flush_directory(path: &Path) -> io::Result<()> {
+    use std::os::windows::fs::OpenOptionsExt;
+
+    const FILE_ADD_FILE: u32 = 0x2;
+    const FILE_ADD_SUBDIRECTORY: u32 = 0x4;
+    const FILE_FLAG_BACKUP_SEMANTICS: u32 = 0x0200_0000;
+    const ERROR_INVALID_FUNCTION: i32 = 1;
+    const ERROR_NOT_SUPPORTED: i32 = 50;
+
+    for right in [FILE_ADD_FILE, FILE_ADD_SUBDIRECTORY] {
+        let directory = match File::options().access_mode(right).custom_flags(FILE_FLAG_BACKUP_SEMANTICS).open(path) {
+            Err(error) if error.kind() == ErrorKind::PermissionDenied => continue,
+            directory => directory?,
+        };
+        return match directory.sync_all() {
+            Err(error) if matches!(error.raw_os_error(), Some(ERROR_INVALID_FUNCTION | ERROR_NOT_SUPPORTED)) => Ok(()),
+            synced => synced,
+        };
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs::{self, TryLockError};
+    use std::io::ErrorKind;
+
+    use super::{open_lock_file, sync_directory, sync_parent, sync_with_ancestors};
+
+    #[test]
+    fn a_directory_syncs_and_a_missing_one_is_an_error() {
+        let directory = tempfile::tempdir().unwrap();
+        for sync in [sync_directory, sync_with_ancestors] {
+            sync(directory.path()).unwrap();
+            assert_eq!(sync(&directory.path().join("missing")).unwrap_err().kind(), ErrorKind::NotFound);
+        }
+    }
+
+    #[test]
+    fn the_parent_of_a_bare_name_is_the_current_directory() {
+        sync_parent("data".as_ref()).unwrap();
+        sync_parent("missing/data".as_ref()).unwrap_err();
+    }
+
+    #[test]
+    fn a_lock_file_excludes_a_second_holder() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("lock");
+        let first = open_lock_file(&path).unwrap();
+        first.try_lock().unwrap();
+        let second = open_lock_file(&path).unwrap();
+        assert!(matches!(second.try_lock(), Err(TryLockError::WouldBlock)));
+        first.unlock().unwrap();
+        second.try_lock().unwrap();
+    }
+
+    /// The logs and stores rely on this.
+    #[test]
+    fn an_open_file_can_be_replaced_and_removed() {
+        let directory = tempfile::tempdir().unwrap();
+        let old = directory.path().join("old");
+        let new = directory.path().join("new");
+        let _open = [&old, &new].map(|path| fs::File::create(path).unwrap());
+        fs::rename(&new, &old).unwrap();
+        fs::remove_file(&old).unwrap();
+        assert_eq!(fs::read_dir(&directory).unwrap().count(), 0);
+    }
+}

@@ -1,0 +1,50 @@
+//! The file-system calls that differ between Linux, macOS and Windows.
+//!
+//! This crate is internal to blockraft, and any release may change it.
+//!
+//! # Dependencies
+//!
+//! Layer 1, so that adapters can use it, and the deterministic crates of layers 0 and 1 can't.
+//!
+//! # Example
+//!
+//! ```
+//! use std::fs::{self, File};
+//!
+//! # let directory = tempfile::tempdir()?;
+//! let unfinished = directory.path().join("state.new");
+//! let path = directory.path().join("state");
+//! File::create(&unfinished)?.sync_all()?;
+//! fs::rename(&unfinished, &path)?;
+//! blockraft_platform::sync_parent(&path)?;
+//! # Ok::<(), std::io::Error>(())
+//! ```
+//!
+//! # Rules for callers
+//!
+//! - Sync a file through a handle that may write. Windows refuses to sync any other.
+//! - Open a lock file with [`open_lock_file`]. Windows can't lock a directory, or a file that is open only for appending.
+//!   Its locks are mandatory: only the locking handle and its clones can read or write the file.
+//! - A rename may replace an open file, and an open file may be removed. On Windows, that needs NTFS, version 1809 or
+//!   Server 2019, and that nobody has opened the file without `FILE_SHARE_DELETE`, which the standard library always sets.
+//! - On macOS, `sync_all` and `sync_data` empty the drive's whole cache (`F_FULLFSYNC`). To sync many files, call `fsync`
+//!   on each, and `sync_all` once.
+
+mod directory;
+#[cfg(windows)]
+mod errno;
+#[cfg(windows)]
+mod file_ext;
+mod space;
+
+#[cfg(unix)]
+pub use std::os::unix::fs::FileExt;
+
+pub use directory::{open_lock_file, sync_directory, sync_parent, sync_with_ancestors};
+#[cfg(windows)]
+pub use errno::Errno;
+#[cfg(windows)]
+pub use file_ext::FileExt;
+#[cfg(unix)]
+pub use rustix::io::Errno;
+pub use space::{Volume, allocate, allocated_bytes};
