@@ -1,4 +1,4 @@
-# Prepares a runner and calls `.ci/run`. The checks themselves are in `cargo xtask ci`.
+# Calls `.ci/run` on Linux, whose checks are in `cargo xtask ci`, and tests the Raft library on Windows and macOS.
 name: CI
 
 on:
@@ -42,9 +42,34 @@ jobs:
       - name: Install Rust, cargo-nextest, libclang and promtool
         run: |
           rustup toolchain install
+          rustup target add x86_64-pc-windows-msvc aarch64-apple-darwin
           micromamba create --yes --override-channels --channel conda-forge --prefix "$RUNNER_TEMP/nextest" cargo-nextest
           echo "$RUNNER_TEMP/nextest/bin" >> "$GITHUB_PATH"
           sudo apt-get update
           sudo apt-get install --yes ccache haproxy libclang-dev prometheus python3-pip
 
       - run: .ci/run ${{ inputs.full && '--full' || '' }}
+
+  library:
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [windows-2025, macos-15]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+
+      - run: rustup toolchain install
+
+      # The same crates as in xtask/src/ci/platforms.rs.
+      - name: Test the crates of the Raft library that need no RocksDB
+        run: >-
+          cargo test --locked --no-fail-fast
+          -p blockraft-blocks -p blockraft-core -p blockraft-driver -p blockraft-flatfs -p blockraft-flatfs-layout
+          -p blockraft-frames -p blockraft-input -p blockraft-log -p blockraft-log-directory -p blockraft-log-file
+          -p blockraft-log-redb -p blockraft-page-cache -p blockraft-peers -p blockraft-platform -p blockraft-raft
+          -p blockraft-raft-blocks -p blockraft-raft-metrics -p blockraft-table -p blockraft-table-redb
+          -p blockraft-testkit -p blockraft-transport -p blockraft-transport-quic -p blockraft-types

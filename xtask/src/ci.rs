@@ -7,6 +7,7 @@ mod deny;
 pub(crate) mod dependents;
 mod features;
 mod package;
+mod platforms;
 mod report;
 mod runs;
 mod schedule;

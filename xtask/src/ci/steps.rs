@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Result, bail, ensure};
 
 use crate::api::{self, Api};
-use crate::ci::{bare, deny, dependents, features, package, runs, seeded};
+use crate::ci::{bare, deny, dependents, features, package, platforms, runs, seeded};
 use crate::skipped::Skipped;
 use crate::workspace::Workspace;
 use crate::{apt, kubo, process, rustdoc};
@@ -83,6 +83,7 @@ pub(crate) const STEPS: &[Step] = &[
     Step::new("test-build", "the tests build", build_tests).on(Queue::Compiler).after(Queue::Foreground),
     Step::new("clippy", "no warning in any target", clippy).on(Queue::Compiler),
     Step::new("doc", "the documentation builds without a warning", rustdoc::check).on(Queue::Compiler),
+    Step::new("platforms", "the Raft library compiles for Windows and macOS", platforms::check).on(Queue::Idle),
     Step::new("demo", "the library's demo works on the RocksDB log", runs::demo_on_rocksdb),
     Step::new("s3", "the S3 adapter, backups and restores work with a real S3 server", runs::s3),
     Step::new(
