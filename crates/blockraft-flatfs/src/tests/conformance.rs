@@ -7,7 +7,7 @@ use blockraft_raft_blocks::suite::{self, StoreFactory};
 use futures::executor::block_on;
 use tempfile::TempDir;
 
-use crate::directory::Access;
+use crate::access::Access;
 use crate::store::Flatfs;
 use crate::tests::sample::open_without_syncfs;
 

@@ -10,10 +10,8 @@ use blockraft_raft_blocks::CidStore;
 use futures::executor::block_on;
 
 use crate::access::Access;
-use crate::directory::Directory;
 use crate::file_system::FileSystem;
-use crate::store::Flatfs;
-use crate::tests::sample::{FILE, KEY, kind, new_store, put, raw, sample, write};
+use crate::tests::sample::{FILE, KEY, kind, new_store, open_without_syncfs, put, raw, sample, write};
 
 #[test]
 fn syncfs_is_used_only_on_known_file_systems() {
@@ -120,13 +118,6 @@ fn without_a_reliable_eviction_a_put_rewrites_a_file_from_before_the_open() {
     set_modified(&file, SystemTime::now());
     put(&store, sample()).unwrap();
     assert_eq!(inode(), second);
-}
-
-/// Opens a store as if it were on FUSE.
-fn open_without_syncfs(path: impl AsRef<Path>, access: Access) -> Flatfs {
-    let mut directory = Directory::open(path.as_ref(), access).unwrap();
-    directory.file_system = FileSystem::Other;
-    Flatfs::new(directory).with_reserve(0)
 }
 
 /// A link to itself can't be opened, which shows whether a flush visits it.

@@ -11,12 +11,22 @@ use cid::Cid;
 use futures::executor::block_on;
 use tempfile::TempDir;
 
+use crate::access::Access;
+use crate::directory::Directory;
+use crate::file_system::FileSystem;
 use crate::store::Flatfs;
 
 pub(super) fn new_store() -> (TempDir, Flatfs) {
     let directory = tempfile::tempdir().unwrap();
     let store = Flatfs::open(&directory).unwrap().with_reserve(0);
     (directory, store)
+}
+
+/// Opens a store as if it were on FUSE.
+pub(super) fn open_without_syncfs(path: impl AsRef<Path>, access: Access) -> Flatfs {
+    let mut directory = Directory::open(path.as_ref(), access).unwrap();
+    directory.file_system = FileSystem::Other;
+    Flatfs::new(directory).with_reserve(0)
 }
 
 pub(super) fn place(cid: &Cid) -> Place {

@@ -17,7 +17,7 @@ use crate::error::{Error, ErrorKind};
 use crate::schema::{Schema, TypeCheck};
 use crate::snapshot::Snapshot;
 use crate::storage::checked_file;
-use crate::storage::files::{Files, RECEIVED, RESTORING, temporary};
+use crate::storage::files::{Files, RESTORING, temporary};
 use crate::storage::memory::MemoryStorage;
 use crate::tests::group::assert_error;
 use crate::tests::list::List;
@@ -70,6 +70,8 @@ fn a_backup_that_is_overwritten_after_its_verification_is_refused() {
 fn a_backup_is_restored_from_a_pipe() {
     use std::io::Write;
     use std::os::fd::AsRawFd;
+
+    use crate::storage::files::RECEIVED;
 
     let ((reader, mut writer), state) = (io::pipe().unwrap(), state(100));
     writer.write_all(&backup_of(&state)).unwrap();
