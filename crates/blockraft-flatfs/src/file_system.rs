@@ -24,7 +24,7 @@ impl FileSystem {
         Ok(Self::Other)
     }
 
-    #[cfg(any(test, target_os = "linux"))]
+    #[cfg(any(all(test, unix), target_os = "linux"))]
     pub(crate) const fn from_magic(magic: u32) -> Self {
         const EXT4: u32 = 0xef53;
         const XFS: u32 = 0x5846_5342;
