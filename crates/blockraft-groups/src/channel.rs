@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use blockraft_transport::bulk_inbox::BulkBudget;
 use blockraft_transport::connections::Connection;
@@ -35,7 +35,8 @@ struct Transfers {
 /// The receiving side of a channel. Dropping it closes the channel.
 #[derive(Debug)]
 pub(crate) struct Receiver {
-    connection: Arc<Connection<Arc<Sender>>>,
+    /// The sending task owns the connection.
+    connection: Weak<Connection<Arc<Sender>>>,
     pub(crate) sender: Arc<Sender>,
     budget: BulkBudget,
     /// The number and the first pieces of a frame.
@@ -49,8 +50,8 @@ impl Sender {
         Self { channel, window, transfers: Mutex::default() }
     }
 
-    /// Sends the frames of `connection` until it ends.
-    pub(crate) async fn send_frames(&self, connection: &Connection<Arc<Self>>) {
+    /// Sends the frames of `connection` until it ends, and then tells the peer.
+    async fn send_frames(self: Arc<Self>, connection: Arc<Connection<Arc<Self>>>) {
         let sending = async {
             let mut number = 0u32;
             while let Some(frame) = connection.next_frame().await {
@@ -63,6 +64,7 @@ impl Sender {
             () = connection.ended() => {}
             () = sending => {}
         }
+        self.window.tell(&Message::Close { channel: self.channel });
     }
 
     async fn send_frame(&self, number: u32, frame: &[u8]) {
@@ -119,8 +121,15 @@ impl Transfers {
 }
 
 impl Receiver {
-    pub(crate) const fn new(connection: Arc<Connection<Arc<Sender>>>, sender: Arc<Sender>, budget: BulkBudget) -> Self {
-        Self { connection, sender, budget, arriving: None, long_header: None }
+    /// Also starts the task that sends the frames of `connection`.
+    pub(crate) fn start(connection: Connection<Arc<Sender>>, sender: Arc<Sender>, budget: BulkBudget) -> Self {
+        let connection = Arc::new(connection);
+        tokio::spawn(Arc::clone(&sender).send_frames(Arc::clone(&connection)));
+        Self { connection: Arc::downgrade(&connection), sender, budget, arriving: None, long_header: None }
+    }
+
+    pub(crate) fn is_open(&self) -> bool {
+        0 < self.connection.strong_count()
     }
 
     /// Takes a piece of a frame of `length` bytes. A frame with a missing piece is dropped.
@@ -145,7 +154,7 @@ impl Receiver {
 
     fn deliver(&self, frame: Bytes) {
         // Waiting for this member would hold up all other groups.
-        let _dropped_if_full = self.connection.offer(frame);
+        let _dropped_if_full = self.connection.upgrade().map(|connection| connection.offer(frame));
     }
 
     pub(crate) fn take_long_header(&mut self, number: u64, header: Bytes) {
@@ -164,7 +173,7 @@ impl Receiver {
 
 impl Drop for Receiver {
     fn drop(&mut self) {
-        self.connection.close();
+        self.connection.upgrade().inspect(|connection| connection.close());
     }
 }
 

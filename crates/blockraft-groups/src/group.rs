@@ -1,6 +1,5 @@
 //! The place of one group's member on a host.
 
-use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -8,15 +7,12 @@ use std::sync::Arc;
 use blockraft_raft::{App, Builder, RaftNode};
 use blockraft_transport::{Binding, Transport, TransportOpener};
 use blockraft_types::NodeId;
-use parking_lot::Mutex;
 use rand::SeedableRng;
 use rand::rngs::StdRng;
-use tokio_util::sync::DropGuard;
 use tracing::{Instrument, error_span};
 
+use crate::claim::Claim;
 use crate::member::MemberTransport;
-use crate::registry::Registry;
-use crate::router::Router;
 
 /// The place of a member on a [`Host`](crate::Host): its directory and its transport. It serves for one start.
 ///
@@ -72,35 +68,5 @@ impl TransportOpener for Group {
             return Err(io::Error::new(io::ErrorKind::InvalidInput, text));
         }
         Ok(Arc::new(MemberTransport::open(self.claim, &binding)?))
-    }
-}
-
-/// What the handles of a host share with its groups. The host stops when the last of them is gone.
-#[derive(Debug)]
-pub(crate) struct SharedHost {
-    pub(crate) router: Arc<Router>,
-    pub(crate) registry: Registry,
-    pub(crate) claimed: Mutex<BTreeSet<String>>,
-    pub(crate) _stop: DropGuard,
-}
-
-/// The exclusive right to run, create or delete a group on a host.
-#[derive(Debug)]
-pub(crate) struct Claim {
-    pub(crate) host: Arc<SharedHost>,
-    pub(crate) group: String,
-}
-
-impl Claim {
-    /// `None` while the group has another claim.
-    pub(crate) fn take(host: &Arc<SharedHost>, group: &str) -> Option<Self> {
-        let is_free = host.claimed.lock().insert(group.to_owned());
-        is_free.then(|| Self { host: Arc::clone(host), group: group.to_owned() })
-    }
-}
-
-impl Drop for Claim {
-    fn drop(&mut self) {
-        self.host.claimed.lock().remove(&self.group);
     }
 }

@@ -11,10 +11,12 @@ use parking_lot::Mutex;
 use tokio::task::spawn_blocking;
 use tokio_util::sync::CancellationToken;
 
+use crate::claim::{Claim, SharedHost};
 use crate::error::Error;
-use crate::group::{Claim, Group, SharedHost};
+use crate::group::Group;
 use crate::registry::{Registry, check_name};
-use crate::router::{Router, State};
+use crate::router::Router;
+use crate::state::State;
 
 /// The id of a host, above 0. It is unrelated to the ids of the members that the host runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

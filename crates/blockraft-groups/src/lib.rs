@@ -23,9 +23,9 @@
 //!   channel makes its sender close that channel.
 
 mod channel;
+mod claim;
 mod error;
 mod group;
-mod handshake;
 mod host;
 #[cfg(any(doc, doctest))]
 pub mod manual;
@@ -33,6 +33,7 @@ mod member;
 mod message;
 mod registry;
 mod router;
+mod state;
 #[cfg(test)]
 mod tests;
 mod window;

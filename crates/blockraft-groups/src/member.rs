@@ -15,8 +15,9 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 
 use crate::channel::Sender;
-use crate::group::Claim;
-use crate::router::{Dial, Member, Queues, Router, State};
+use crate::claim::Claim;
+use crate::router::Router;
+use crate::state::{Dial, Member, Queues, State};
 
 #[derive(Debug)]
 pub(crate) struct MemberTransport {

@@ -13,7 +13,7 @@ use std::fs::{self, File, TryLockError};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use blockraft_peers::durable_file;
+use blockraft_platform::{open_lock_file, sync_directory, sync_parent, sync_with_ancestors};
 use blockraft_types::NodeId;
 use parking_lot::Mutex;
 
@@ -41,14 +41,14 @@ impl Registry {
 
     fn load(root: &Path) -> io::Result<Self> {
         let root = std::path::absolute(root)?;
-        create_directory(&root)?;
-        let lock = File::options().append(true).create(true).open(root.join("lock"))?;
+        fs::create_dir_all(&root)?;
+        let lock = open_lock_file(&root.join("lock"))?;
         lock.try_lock().map_err(|error| match error {
             TryLockError::WouldBlock => io::Error::other("a running host or member uses it"),
             TryLockError::Error(error) => error,
         })?;
         // A killed process may have left a rename that a power cut would still undo.
-        File::open(&root)?.sync_all()?;
+        sync_with_ancestors(&root)?;
         let mut records = BTreeMap::<String, Record>::new();
         for entry in fs::read_dir(&root)? {
             let path = entry?.path();
@@ -79,7 +79,7 @@ impl Registry {
             Record { stored: Some(stored), .. } if stored != id => {
                 return Err(Error::OtherMember { group: group.to_owned(), stored });
             }
-            _ => create_directory(&path).map_err(|source| self.failed(source))?,
+            _ => fs::create_dir_all(&path).and_then(|()| sync_parent(&path)).map_err(|source| self.failed(source))?,
         }
         self.records.lock().entry(group.to_owned()).or_default().stored = Some(id);
         Ok(path)
@@ -95,9 +95,7 @@ impl Registry {
             fs::rename(self.path(group, MEMBER, id), &tombstone).map_err(|source| self.failed(source))?;
             self.records.lock().insert(group.to_owned(), Record { stored: None, deleted: deleted.max(stored) });
         }
-        let finished =
-            File::open(&self.root).and_then(|root| root.sync_all()).and_then(|()| remove_contents(&tombstone));
-        finished.map_err(|source| self.failed(source))?;
+        sync_directory(&self.root).and_then(|()| remove_contents(&tombstone)).map_err(|source| self.failed(source))?;
         if let Some(earlier) = deleted.filter(|earlier| *earlier < id) {
             let _harmless_if_it_stays = fs::remove_dir(self.path(group, DELETED, earlier));
         }
@@ -133,11 +131,6 @@ fn parse(name: &str) -> Option<(&str, &str, NodeId)> {
     let (group, kind) = rest.rsplit_once('-')?;
     let id = digits.parse::<u64>().ok().filter(|id| id.to_string() == digits)?;
     ([MEMBER, DELETED].contains(&kind) && check_name(group).is_ok()).then_some((group, kind, NodeId(id)))
-}
-
-fn create_directory(path: &Path) -> io::Result<()> {
-    let _ = durable_file::remove;
-    fs::create_dir_all(path)
 }
 
 fn remove_contents(directory: &Path) -> io::Result<()> {

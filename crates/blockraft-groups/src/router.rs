@@ -4,17 +4,15 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use blockraft_transport::bulk_inbox::BulkInbox;
-use blockraft_transport::connections::Connections;
-use blockraft_transport::{Bulk, IdentityPolicy, Incoming, Peer, PeerAddress, Transport};
+use blockraft_transport::{Bulk, Incoming, Transport};
 use blockraft_types::NodeId;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::time::{MissedTickBehavior, interval};
 use tracing::debug;
 
-use crate::channel::{Receiver, Sender};
-use crate::message::{ChannelId, Message};
+use crate::message::Message;
+use crate::state::{Link, State};
 use crate::window::Window;
 
 #[derive(Debug)]
@@ -23,52 +21,9 @@ pub(crate) struct Router {
     pub(crate) state: Mutex<State>,
 }
 
-#[derive(Debug, Default)]
-pub(crate) struct State {
-    /// The ids of the other hosts.
-    pub(crate) hosts: BTreeMap<PeerAddress, NodeId>,
-    /// The connected hosts.
-    pub(crate) links: BTreeMap<NodeId, Link>,
-    /// The running members, by the name of their group.
-    pub(crate) members: BTreeMap<String, Member>,
-    pub(crate) newest_channel: u64,
-    pub(crate) is_closed: bool,
-}
-
-#[derive(Debug)]
-pub(crate) struct Link {
-    pub(crate) window: Arc<Window>,
-    pub(crate) channels: BTreeMap<ChannelId, Receiver>,
-}
-
-/// Dropping a member closes its transport.
-#[derive(Debug)]
-pub(crate) struct Member {
-    pub(crate) own: Peer,
-    pub(crate) policy: Arc<dyn IdentityPolicy>,
-    pub(crate) queues: Arc<Queues>,
-    /// The peers to which the member wants a channel.
-    pub(crate) dials: BTreeMap<NodeId, Dial>,
-}
-
-#[derive(Debug)]
-pub(crate) struct Queues {
-    pub(crate) connections: Connections<Arc<Sender>>,
-    pub(crate) bulks: BulkInbox,
-}
-
-#[derive(Debug)]
-pub(crate) struct Dial {
-    pub(crate) address: PeerAddress,
-    /// The host and the channel of a dial without a reply.
-    pub(crate) pending: Option<(NodeId, ChannelId)>,
-    /// Why the last reply opened no channel.
-    pub(crate) failure: Option<String>,
-}
-
 impl Router {
     /// Runs until the transport closes.
-    pub(crate) async fn run(self: &Arc<Self>) {
+    pub(crate) async fn run(&self) {
         let repeats = async {
             let mut ticks = interval(REPEAT_INTERVAL);
             ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -76,7 +31,10 @@ impl Router {
                 ticks.tick().await;
                 let mut state = self.state.lock();
                 state.dial_all();
-                state.links.values().for_each(|link| link.window.repeat_mark());
+                for link in state.links.values_mut() {
+                    link.channels.retain(|_, receiver| receiver.is_open());
+                    link.window.repeat_mark();
+                }
             }
         };
         let frames = async {
@@ -103,7 +61,7 @@ impl Router {
         self.transport.close().await;
     }
 
-    fn take_event(self: &Arc<Self>, incoming: Incoming) {
+    fn take_event(&self, incoming: Incoming) {
         match incoming {
             Incoming::Connected(host) => {
                 let window = Arc::new(Window::new(Arc::clone(&self.transport), host.node));
@@ -120,12 +78,12 @@ impl Router {
     }
 
     /// `None` if the message is outdated.
-    fn take_message(self: &Arc<Self>, host: NodeId, message: Message, rest: Bytes) -> Option<()> {
+    fn take_message(&self, host: NodeId, message: Message, rest: Bytes) -> Option<()> {
         let mut state = self.state.lock();
         let link = state.links.get_mut(&host)?;
         match message {
-            Message::Dial { channel, group, from, to } => state.take_dial(self, host, channel, group, from.0, to)?,
-            Message::Reply { channel, group, verdict } => state.take_reply(self, host, channel, &group, verdict)?,
+            Message::Dial { channel, group, from, to } => state.take_dial(host, channel, group, from.0, to)?,
+            Message::Reply { channel, group, verdict } => state.take_reply(host, channel, &group, verdict)?,
             Message::Close { channel } => drop(link.channels.remove(&channel)),
             Message::Piece { channel, frame, offset, length } => match link.channels.get_mut(&channel) {
                 Some(receiver) => receiver.take_piece(frame, offset as usize, length as usize, rest),
@@ -159,12 +117,5 @@ impl Router {
     }
 }
 
-impl Drop for Member {
-    fn drop(&mut self) {
-        self.queues.connections.close();
-        self.queues.bulks.close();
-    }
-}
-
-/// How often dials and marks are repeated.
+/// How often dials and marks are repeated, and closed channels are forgotten.
 const REPEAT_INTERVAL: Duration = Duration::from_millis(200);

@@ -65,6 +65,7 @@ const LEFT_OUT_PACKAGES: &[&str] = &[
     "blockraft-objects-age",
     "blockraft-blockstore",
     "blockraft-testkit",
+    "blockraft-groups",
     "blockraft-history",
     "blockraft-load",
     "blockraft-tests",

@@ -9,7 +9,7 @@ use std::time::SystemTime;
 use blockraft_raft_blocks::CidStore;
 use futures::executor::block_on;
 
-use crate::directory::Access;
+use crate::access::Access;
 use crate::file_system::FileSystem;
 use crate::tests::sample::{FILE, KEY, kind, new_store, open_without_syncfs, put, raw, sample, write};
 
@@ -25,7 +25,7 @@ fn syncfs_is_used_only_on_known_file_systems() {
         assert_eq!(FileSystem::from_magic(magic), expected, "{name}");
     }
     #[cfg(target_os = "linux")]
-    assert_eq!(FileSystem::of(&File::open("/proc").unwrap()).unwrap(), FileSystem::Other);
+    assert_eq!(FileSystem::of(&crate::root::Root(File::open("/proc").unwrap())).unwrap(), FileSystem::Other);
 }
 
 #[test]

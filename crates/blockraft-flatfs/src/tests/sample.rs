@@ -11,7 +11,8 @@ use cid::Cid;
 use futures::executor::block_on;
 use tempfile::TempDir;
 
-use crate::directory::{Access, Directory};
+use crate::access::Access;
+use crate::directory::Directory;
 use crate::file_system::FileSystem;
 use crate::store::Flatfs;
 

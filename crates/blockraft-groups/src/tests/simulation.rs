@@ -24,7 +24,7 @@ use crate::tests::simulation::operator::Operator;
 use crate::tests::simulation::world::{Sabotage, World};
 
 #[test]
-fn groups_that_are_created_moved_and_deleted_under_faults_keep_their_commands_and_find_their_preferred_leader() {
+fn groups_survive_faults_while_they_are_created_moved_and_deleted() {
     let seeds = seeds(0..rounds(8, 100));
     let mut totals = BTreeMap::<_, u64>::new();
     for seed in seeds.clone() {

@@ -1,4 +1,4 @@
-//! Creates, writes to, moves and deletes one group, and checks it at the end.
+//! Creates, writes to, moves and deletes one group, and checks it at the end. The runtime has `start_paused`.
 
 use core::time::Duration;
 use std::collections::BTreeSet;

@@ -1,4 +1,4 @@
-//! The hosts of a simulation run, their members, and their faults.
+//! The hosts of a simulation run, their members, and their faults. The runtime has `start_paused`, so waits take no time.
 
 use core::ops::Range;
 use core::time::Duration;

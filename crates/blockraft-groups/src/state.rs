@@ -1,15 +1,59 @@
-//! Opens channels: dials the peers that have an address and no channel, and responds to the dials of other hosts.
+//! A host's members and channels, and the handshake that opens a channel to each peer that has an address.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use blockraft_transport::connections::OpenError;
-use blockraft_transport::{IdentityRefusal, Peer, PeerAddress};
+use blockraft_transport::bulk_inbox::BulkInbox;
+use blockraft_transport::connections::{Connections, OpenError};
+use blockraft_transport::{IdentityPolicy, IdentityRefusal, Peer, PeerAddress};
 use blockraft_types::NodeId;
 
 use crate::channel::{Receiver, Sender};
 use crate::message::{ChannelId, Identity, Message, Verdict};
-use crate::router::{Link, Member, Router, State};
+use crate::window::Window;
+
+#[derive(Debug, Default)]
+pub(crate) struct State {
+    /// The ids of the other hosts.
+    pub(crate) hosts: BTreeMap<PeerAddress, NodeId>,
+    /// The connected hosts.
+    pub(crate) links: BTreeMap<NodeId, Link>,
+    /// The running members, by the name of their group.
+    pub(crate) members: BTreeMap<String, Member>,
+    pub(crate) newest_channel: u64,
+    pub(crate) is_closed: bool,
+}
+
+#[derive(Debug)]
+pub(crate) struct Link {
+    pub(crate) window: Arc<Window>,
+    pub(crate) channels: BTreeMap<ChannelId, Receiver>,
+}
+
+/// Dropping a member closes its transport.
+#[derive(Debug)]
+pub(crate) struct Member {
+    pub(crate) own: Peer,
+    pub(crate) policy: Arc<dyn IdentityPolicy>,
+    pub(crate) queues: Arc<Queues>,
+    /// The peers to which the member wants a channel.
+    pub(crate) dials: BTreeMap<NodeId, Dial>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Queues {
+    pub(crate) connections: Connections<Arc<Sender>>,
+    pub(crate) bulks: BulkInbox,
+}
+
+#[derive(Debug)]
+pub(crate) struct Dial {
+    pub(crate) address: PeerAddress,
+    /// The host and the channel of a dial without a reply.
+    pub(crate) pending: Option<(NodeId, ChannelId)>,
+    /// Why the last reply opened no channel.
+    pub(crate) failure: Option<String>,
+}
 
 impl State {
     pub(crate) fn dial_all(&mut self) {
@@ -20,7 +64,6 @@ impl State {
 
     pub(crate) fn take_dial(
         &mut self,
-        router: &Arc<Router>,
         host: NodeId,
         mut channel: ChannelId,
         group: String,
@@ -35,7 +78,7 @@ impl State {
             Some(member) => match member.policy.admit(from) {
                 Err(reason) => Verdict::Refused(Identity(member.own), reason),
                 Ok(()) => {
-                    if member.open(router, link, channel, from, from.node).is_err() {
+                    if member.open(link, channel, from, from.node).is_err() {
                         // An earlier channel stays. If the dialler has lost that one, this reply makes it say so.
                         channel = member.queues.connections.route(from.node)?.channel;
                     }
@@ -47,17 +90,10 @@ impl State {
         Some(())
     }
 
-    pub(crate) fn take_reply(
-        &mut self,
-        router: &Arc<Router>,
-        host: NodeId,
-        channel: ChannelId,
-        group: &str,
-        verdict: Verdict,
-    ) -> Option<()> {
+    pub(crate) fn take_reply(&mut self, host: NodeId, channel: ChannelId, group: &str, verdict: Verdict) -> Option<()> {
         let link = self.links.get_mut(&host)?;
         if let Some(member) = self.members.get_mut(group) {
-            member.take_reply(router, link, channel, verdict);
+            member.take_reply(link, channel, verdict);
         }
         if matches!(verdict, Verdict::Accepted(_)) && !link.channels.contains_key(&channel) {
             link.window.tell(&Message::Close { channel });
@@ -89,12 +125,12 @@ impl Member {
     }
 
     /// Does nothing unless the reply is for a pending dial.
-    fn take_reply(&mut self, router: &Arc<Router>, link: &mut Link, channel: ChannelId, verdict: Verdict) {
+    fn take_reply(&mut self, link: &mut Link, channel: ChannelId, verdict: Verdict) {
         let pending = Some((link.window.host, channel));
         let Some(to) = self.dials.iter().find(|(_, dial)| dial.pending == pending).map(|(to, _)| *to) else { return };
         let failure = match verdict {
             Verdict::Accepted(Identity(peer)) if peer.node == to && self.policy.admit(peer).is_ok() => {
-                let _another_channel_may_stay = self.open(router, link, channel, peer, self.own.node);
+                let _another_channel_may_stay = self.open(link, channel, peer, self.own.node);
                 None
             }
             Verdict::Accepted(_) => Some("this node doesn't accept its process as that member".to_owned()),
@@ -119,34 +155,19 @@ impl Member {
         }
     }
 
-    /// Connects `peer` in the place of any earlier process, and starts the task that sends to it.
-    fn open(
-        &mut self,
-        router: &Arc<Router>,
-        link: &mut Link,
-        channel: ChannelId,
-        peer: Peer,
-        dialler: NodeId,
-    ) -> Result<(), OpenError> {
+    /// Connects `peer` in the place of any earlier process.
+    fn open(&mut self, link: &mut Link, channel: ChannelId, peer: Peer, dialler: NodeId) -> Result<(), OpenError> {
         let sender = Arc::new(Sender::new(channel, Arc::clone(&link.window)));
-        let connection = Arc::new(self.queues.connections.open(peer, dialler, Arc::clone(&sender))?);
-        let budget = self.queues.bulks.budget(peer);
-        link.channels.insert(channel, Receiver::new(Arc::clone(&connection), Arc::clone(&sender), budget));
-        if let Some(dial) = self.dials.get_mut(&peer.node) {
-            dial.failure = None;
-        }
-        let router = Arc::clone(router);
-        tokio::spawn(async move {
-            sender.send_frames(&connection).await;
-            let mut state = router.state.lock();
-            // The host may have connected again, and have repeated its dial for this channel.
-            if let Some(link) = state.links.get_mut(&sender.window.host)
-                && link.channels.get(&channel).is_some_and(|receiver| Arc::ptr_eq(&receiver.sender, &sender))
-            {
-                link.channels.remove(&channel);
-                link.window.tell(&Message::Close { channel });
-            }
-        });
+        let connection = self.queues.connections.open(peer, dialler, Arc::clone(&sender))?;
+        link.channels.insert(channel, Receiver::start(connection, sender, self.queues.bulks.budget(peer)));
+        self.dials.entry(peer.node).and_modify(|dial| dial.failure = None);
         Ok(())
+    }
+}
+
+impl Drop for Member {
+    fn drop(&mut self) {
+        self.queues.connections.close();
+        self.queues.bulks.close();
     }
 }

@@ -1,0 +1,40 @@
+//! Keeps two callers from running, creating or deleting one group at the same time.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tokio_util::sync::DropGuard;
+
+use crate::registry::Registry;
+use crate::router::Router;
+
+/// What the handles of a host share with its groups. The host stops when the last of them is gone.
+#[derive(Debug)]
+pub(crate) struct SharedHost {
+    pub(crate) router: Arc<Router>,
+    pub(crate) registry: Registry,
+    pub(crate) claimed: Mutex<BTreeSet<String>>,
+    pub(crate) _stop: DropGuard,
+}
+
+/// The exclusive right to run, create or delete a group on a host.
+#[derive(Debug)]
+pub(crate) struct Claim {
+    pub(crate) host: Arc<SharedHost>,
+    pub(crate) group: String,
+}
+
+impl Claim {
+    /// `None` while the group has another claim.
+    pub(crate) fn take(host: &Arc<SharedHost>, group: &str) -> Option<Self> {
+        let is_free = host.claimed.lock().insert(group.to_owned());
+        is_free.then(|| Self { host: Arc::clone(host), group: group.to_owned() })
+    }
+}
+
+impl Drop for Claim {
+    fn drop(&mut self) {
+        self.host.claimed.lock().remove(&self.group);
+    }
+}
