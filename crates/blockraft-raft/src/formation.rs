@@ -50,12 +50,14 @@ impl Formation<'_> {
                     return Ok(Membership { voters, addresses, ..Membership::default() });
                 }
                 Verdict::Join(node) if self.awaits_types(node) => format!("the types of member {node} haven't arrived"),
-                Verdict::Join(node) => match round.get(&node) {
-                    Some((_, Answer::Member { genesis })) if let Ok(genesis) = Membership::decode(genesis) => {
+                Verdict::Join(node) => {
+                    if let Some((_, Answer::Member { genesis })) = round.get(&node)
+                        && let Ok(genesis) = Membership::decode(genesis)
+                    {
                         return Ok(genesis);
                     }
-                    _ => format!("the answer of member {node} can't be read"),
-                },
+                    format!("the answer of member {node} can't be read")
+                }
                 Verdict::AwaitAdmission => "the group exists: call `add_member` at one of its members".to_owned(),
                 Verdict::AwaitMembers { .. } => self.obstacles(&round),
             };

@@ -372,12 +372,12 @@ impl<A: App> Member<A> {
     }
 
     async fn of_driver(&self, reason: &StopReason) -> Error {
-        match reason {
-            StopReason::MemberUnfit { source } if let Some(found) = source.downcast_ref() => {
-                self.rolled_back(found).await
-            }
-            _ => ErrorKind::Failed.because("this member has stopped", reason),
+        if let StopReason::MemberUnfit { source } = reason
+            && let Some(found) = source.downcast_ref()
+        {
+            return self.rolled_back(found).await;
         }
+        ErrorKind::Failed.because("this member has stopped", reason)
     }
 
     async fn rolled_back(&self, found: &RolledBack) -> Error {
