@@ -6,7 +6,9 @@ mod bare;
 mod deny;
 pub(crate) mod dependents;
 mod features;
+mod oldest_rust;
 mod package;
+mod providers;
 mod report;
 mod runs;
 mod schedule;
@@ -110,6 +112,7 @@ mod tests {
             "seeded",
             "first-command",
             "dependents",
+            "tls-host",
             "bucket",
             "drills",
             "controls",
@@ -127,7 +130,10 @@ mod tests {
     #[test]
     fn a_quick_run_and_a_named_step_run_nothing_else() {
         let names = |ci: Ci| Vec::from_iter(ci.steps().iter().map(|step| step.name)).join(" ");
-        assert_eq!(names(Ci { quick: true, ..Ci::default() }), "fmt tidy arrows bare features lock clippy sim test");
+        assert_eq!(
+            names(Ci { quick: true, ..Ci::default() }),
+            "fmt tidy arrows bare features providers lock clippy sim test"
+        );
         assert_eq!(names(Ci { only: vec!["seeds".to_owned()], ..Ci::default() }), "seeds");
     }
 }

@@ -7,7 +7,7 @@ use clap::{Parser, Subcommand};
 use crate::ci::dependents::readme;
 use crate::trials::Trial;
 use crate::workspace::Workspace;
-use crate::{api, arrows, ci, demo, dist, janitor, manifests, setup, sim, test, tidy};
+use crate::{api, arrows, ci, demo, dist, janitor, manifests, publish, setup, sim, test, tidy};
 
 /// Build, test and benchmark blockraft
 #[derive(Debug, Parser)]
@@ -60,6 +60,7 @@ commands! {
     #[command(hide = true)]
     Transfers(Trial),
     Dist(dist::Dist),
+    Publish(publish::Publish),
     Manifests(manifests::Manifests),
     /// Test a cluster with Kubo and other IPFS clients
     Clients(Trial),

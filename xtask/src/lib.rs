@@ -14,6 +14,7 @@ mod ci;
 mod demo;
 mod dist;
 mod manifests;
+mod publish;
 mod sim;
 mod test;
 mod tidy;

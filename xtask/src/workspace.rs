@@ -31,7 +31,10 @@ pub struct Member {
     pub needs: BTreeSet<String>,
     /// The crates of the workspace that only tests, examples and benchmarks need.
     pub tests_need: BTreeSet<String>,
+    /// The crates of the workspace that a registry must have first: all dependencies with a version.
+    pub registry_needs: BTreeSet<String>,
     pub features: Vec<String>,
+    pub rust_version: Option<String>,
 }
 
 impl Workspace {
@@ -72,6 +75,14 @@ impl Workspace {
     pub fn members(&self) -> Result<Vec<Member>> {
         let text = process::capture(self.cargo().args(["metadata", "--no-deps", "--format-version=1"]))?;
         parse_members(&text)
+    }
+
+    /// The crates of the Raft library, according to `crates/README.md`.
+    pub fn library(&self) -> Result<Vec<Member>> {
+        let page = fs::read_to_string(self.root.join("crates/README.md")).context("can't read crates/README.md")?;
+        let section = page.split("\n## ").find(|section| section.starts_with("The Raft library"));
+        let section = section.context("crates/README.md has no section `The Raft library`")?;
+        Ok(self.members()?.into_iter().filter(|member| section.contains(&format!("| `{}` |", member.name))).collect())
     }
 
     /// All files and symbolic links that git tracks or would track, relative to the root, sorted.
@@ -117,6 +128,7 @@ struct Package {
     manifest_path: PathBuf,
     description: Option<String>,
     publish: Option<Vec<String>>,
+    rust_version: Option<String>,
     #[serde(default)]
     metadata: serde_json::Value,
     dependencies: Vec<Dependency>,
@@ -127,6 +139,7 @@ struct Package {
 struct Dependency {
     name: String,
     kind: Option<String>,
+    req: Option<String>,
     path: Option<PathBuf>,
 }
 
@@ -145,9 +158,14 @@ fn parse_members(text: &str) -> Result<Vec<Member>> {
                 floor: package.metadata["blockraft"]["floor"].as_u64().and_then(|floor| u8::try_from(floor).ok()),
                 needs: BTreeSet::new(),
                 tests_need: BTreeSet::new(),
+                registry_needs: BTreeSet::new(),
                 features: package.features.into_keys().collect(),
+                rust_version: package.rust_version,
             };
             for dependency in package.dependencies.into_iter().filter(|dependency| dependency.path.is_some()) {
+                if dependency.req.is_some_and(|versions| versions != "*") {
+                    member.registry_needs.insert(dependency.name.clone());
+                }
                 match dependency.kind.as_deref() {
                     Some("dev") => member.tests_need.insert(dependency.name),
                     _ => member.needs.insert(dependency.name),

@@ -12,12 +12,12 @@ use quinn::{
 };
 use quinn_proto::HashedConnectionIdGenerator;
 use rand::Rng;
-use ring::hmac;
 
 use crate::limits::{
     BULK_WINDOW_BYTES, CLIENT_STREAM_WINDOW_BYTES, CLIENT_WINDOW_BYTES, CONTROL_WINDOW_BYTES, MTU_BYTES_MAX,
     QuicLimits, SEND_WINDOW_BYTES, STREAM_WINDOW_BYTES, STREAMS_MAX,
 };
+use crate::provider::hmac;
 use crate::socket::{self, PortReleased, SharedSocket};
 
 /// The key by which a restarted node tells peers about dead connections.

@@ -18,6 +18,12 @@
 //! task for each handshake, peer to dial, connected peer, and incoming transfer or request. Closing or dropping the
 //! transport stops them all.
 //!
+//! # Features
+//!
+//! `ring`, the default, and `aws-lc-rs` select the provider of cryptography; one of them is required. Choose the one that
+//! your program's other users of rustls have, because rustls's plain `ClientConfig::builder()` panics if a program enables
+//! both and installs no default. Members with different providers connect, and read each other's credentials.
+//!
 //! # Example
 //!
 //! For a `RaftNode`, [`Quic::from_secret`] is all that is needed. The example binds two transports by hand, without Raft.
@@ -107,6 +113,7 @@ mod opener;
 mod peer;
 pub mod pki;
 pub mod policy;
+mod provider;
 pub mod refusal;
 mod socket;
 pub mod subject;

@@ -5,12 +5,12 @@ use core::str::FromStr;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use ring::digest::{SHA256, digest};
 use rustls_pki_types::CertificateDer;
 use thiserror::Error;
 use tokio::sync::watch;
 use x509_parser::parse_x509_certificate;
 
+use crate::provider::digest::{SHA256, digest};
 use crate::refusal::Refusal;
 use crate::subject::SubjectError;
 

@@ -8,13 +8,13 @@ use std::sync::Arc;
 use blockraft_input::value;
 use blockraft_transport::{Binding, Peer, Transport, TransportOpener};
 use blockraft_types::ClusterId;
-use ring::hkdf::{HKDF_SHA256, KeyType, Prk, Salt};
 use thiserror::Error;
 
 use crate::endpoint::ResetKey;
 use crate::limits::QuicLimits;
 use crate::listen::{address_to_bind, listening_for, resolve_localhost};
 use crate::pki::authority::{Authority, IssueError};
+use crate::provider::hkdf::{HKDF_SHA256, KeyType, Prk, Salt};
 use crate::subject::Subject;
 use crate::transport::{BindError, QuicConfig, QuicTransport};
 use crate::trust::Trust;

@@ -100,7 +100,9 @@ mod tests {
             floor,
             needs: needs.iter().map(ToString::to_string).collect(),
             tests_need: tests_need.iter().map(ToString::to_string).collect(),
+            registry_needs: std::collections::BTreeSet::new(),
             features: Vec::new(),
+            rust_version: None,
         }
     }
 

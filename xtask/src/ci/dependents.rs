@@ -2,7 +2,7 @@
 
 mod builds;
 mod embedding;
-mod example;
+pub(crate) mod example;
 pub(crate) mod readme;
 mod repository;
 

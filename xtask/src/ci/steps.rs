@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Result, bail, ensure};
 
 use crate::api::{self, Api};
-use crate::ci::{bare, deny, dependents, features, package, runs, seeded};
+use crate::ci::{bare, deny, dependents, features, oldest_rust, package, providers, runs, seeded};
 use crate::skipped::Skipped;
 use crate::workspace::Workspace;
 use crate::{apt, kubo, process, rustdoc};
@@ -76,6 +76,7 @@ pub(crate) const STEPS: &[Step] = &[
         bare::check,
     ),
     Step::new("features", "plain cargo, the demo and the tests share one build", features::check),
+    Step::new("providers", "the library lets its host choose the provider of rustls", providers::check_features),
     Step::new("deny", "licences, banned crates and sources of all dependencies", deny::check),
     Step::new("lock", "the lock files outside the workspace fit our crates", lock),
     Step::new("package", "every published crate can be packed, with its licence texts and guides", package::check),
@@ -83,6 +84,8 @@ pub(crate) const STEPS: &[Step] = &[
     Step::new("test-build", "the tests build", build_tests).on(Queue::Compiler).after(Queue::Foreground),
     Step::new("clippy", "no warning in any target", clippy).on(Queue::Compiler),
     Step::new("doc", "the documentation builds without a warning", rustdoc::check).on(Queue::Compiler),
+    Step::new("oldest-rust", "the library compiles with the oldest Rust that it states", oldest_rust::check)
+        .on(Queue::Idle),
     Step::new("demo", "the library's demo works on the RocksDB log", runs::demo_on_rocksdb),
     Step::new("s3", "the S3 adapter, backups and restores work with a real S3 server", runs::s3),
     Step::new(
@@ -140,6 +143,8 @@ pub(crate) const STEPS: &[Step] = &[
         dependents::check,
     )
     .only(Tier::Full),
+    Step::new("tls-host", "a program's own TLS works beside QUIC, and both providers connect", providers::check_host)
+        .only(Tier::Full),
     Step::new(
         "bucket",
         "a cluster stores more than its disks hold in a real S3 server, under kills and an outage",
@@ -156,7 +161,8 @@ pub(crate) const STEPS: &[Step] = &[
 ];
 
 /// The steps that `--quick` runs.
-pub(crate) const QUICK: [&str; 9] = ["fmt", "tidy", "arrows", "bare", "features", "lock", "clippy", "sim", "test"];
+pub(crate) const QUICK: [&str; 10] =
+    ["fmt", "tidy", "arrows", "bare", "features", "providers", "lock", "clippy", "sim", "test"];
 
 fn fmt(workspace: &Workspace) -> Result<()> {
     process::run(workspace.cargo().args(["fmt", "--all", "--check"]), minutes(2))

@@ -38,14 +38,24 @@ fn of_member(tree: &Tree, member: &Member) -> Vec<Finding> {
         "the workspace's lints don't apply",
         "add `[lints]` with `workspace = true`",
     );
-    for key in ["version", "edition", "rust-version", "license"] {
+    for key in ["version", "edition", "license"] {
         expect(
             inherits(text, "[package]", &format!("{key}.workspace = true")),
             &format!("`{key}` is its own"),
             "inherit it: `key.workspace = true`",
         );
     }
-    expect(member.features.is_empty(), "it has features", "make what can be swapped a crate");
+    let toolchain = tree.file("rust-toolchain.toml").map(|file| file.text.as_str()).unwrap_or_default();
+    let is_pinned = |version: &String| toolchain.contains(&format!("channel = \"{version}."));
+    expect(
+        inherits(text, "[package]", "rust-version.workspace = true")
+            || member.rust_version.as_ref().is_some_and(is_pinned),
+        "no CI step checks its `rust-version`",
+        "inherit it in a library crate that needs no RocksDB; elsewhere state the version of rust-toolchain.toml",
+    );
+    let features: &[&str] =
+        if member.name == "blockraft-transport-quic" { &["aws-lc-rs", "default", "ring"] } else { &[] };
+    expect(member.features == features, "it has features of its own", "make what can be swapped a crate");
     let in_crates = member.folder.parent().is_some_and(|parent| parent.ends_with("crates"));
     expect(
         !in_crates || member.folder.ends_with(&member.name),
@@ -85,6 +95,18 @@ mod tests {
         assert_eq!(findings("blockraft-log = { version = \"0.6.0\", path = \"log\" }"), 1);
         assert_eq!(findings("blockraft-log = { version = \"=0.6.0\", path = \"log\" }"), 0);
         assert_eq!(findings("bytes = { version = \"1\" }"), 0);
+    }
+
+    #[test]
+    fn a_rust_version_of_its_own_is_that_of_the_toolchain() {
+        let findings = |version: &str| {
+            let manifest = WHOLE.replace("rust-version.workspace = true\n", "");
+            let files = [("crates/a/Cargo.toml", manifest.as_str()), ("rust-toolchain.toml", "channel = \"1.95.0\"")];
+            let mut tree = Tree::of_files(&files).with_member("a", 1);
+            tree.members[0].rust_version = Some(version.to_owned());
+            check(&tree).len()
+        };
+        assert_eq!(["1.95", "1.93", "1.9"].map(findings), [0, 1, 1]);
     }
 
     #[test]

@@ -64,7 +64,9 @@ impl Tree {
             floor: Some(floor),
             needs: std::collections::BTreeSet::new(),
             tests_need: std::collections::BTreeSet::new(),
+            registry_needs: std::collections::BTreeSet::new(),
             features: Vec::new(),
+            rust_version: None,
         });
         self
     }

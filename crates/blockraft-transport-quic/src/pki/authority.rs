@@ -12,13 +12,13 @@ use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, PKCS_ED25519, PublicKeyData, SanType,
 };
-use ring::signature::{ECDSA_P256_SHA256_ASN1, UnparsedPublicKey};
 use thiserror::Error;
 use x509_parser::parse_x509_certificate;
 
 use crate::lost_keys::KeyFingerprint;
 use crate::pki::bundle;
 use crate::pki::credentials::{Credentials, certificate, certificate_with_key};
+use crate::provider::signature::{ECDSA_P256_SHA256_ASN1, UnparsedPublicKey};
 use crate::subject::Subject;
 
 pub use crate::pki::validity::Validity;

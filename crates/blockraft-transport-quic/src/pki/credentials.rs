@@ -6,7 +6,6 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use blockraft_transport::CertificateEnds;
 use rustls::RootCertStore;
 use rustls::client::verify_server_cert_signed_by_trust_anchor;
-use rustls::crypto::ring::default_provider;
 use rustls::server::ParsedCertificate;
 use rustls::sign::CertifiedKey;
 use rustls_pki_types::pem::PemObject;
@@ -16,6 +15,7 @@ use thiserror::Error;
 use crate::lost_keys::KeyFingerprint;
 use crate::pki::bundle;
 use crate::pki::validity::Validity;
+use crate::provider::provider;
 use crate::subject::{Subject, SubjectError};
 
 /// A certificate, its private key and the cluster's authorities, as PEM texts.
@@ -167,7 +167,7 @@ impl Credentials {
         for authority in authorities {
             trusted.add(authority)?;
         }
-        let provider = default_provider();
+        let provider = provider();
         let certified = CertifiedKey::from_der(certificates, key, &provider)?;
         let own = ParsedCertificate::try_from(certified.end_entity_cert()?)?;
         let vouchers = certified.cert.get(1..).unwrap_or_default();

@@ -7,14 +7,13 @@ use std::sync::Arc;
 
 use blockraft_types::ClusterId;
 use rustls::client::Resumption;
-use rustls::crypto::CryptoProvider;
-use rustls::crypto::ring::{cipher_suite, default_provider};
 use rustls::server::NoServerSessionStorage;
 use rustls::version::TLS13;
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use rustls_pki_types::CertificateDer;
 
 use crate::pki::credentials::{Credentials, CredentialsError, Parsed};
+use crate::provider::provider;
 use crate::tls::verifier::{MemberVerifier, NodeVerifier};
 
 /// The protocol between nodes.
@@ -59,16 +58,6 @@ pub(crate) fn client(
     config.resumption = Resumption::disabled();
     config.enable_sni = false;
     Ok(config)
-}
-
-/// ring, with AES-128-GCM first: ring's own first choice, AES-256, costs more and protects no better here.
-fn provider() -> Arc<CryptoProvider> {
-    let cipher_suites = vec![
-        cipher_suite::TLS13_AES_128_GCM_SHA256,
-        cipher_suite::TLS13_AES_256_GCM_SHA384,
-        cipher_suite::TLS13_CHACHA20_POLY1305_SHA256,
-    ];
-    Arc::new(CryptoProvider { cipher_suites, ..default_provider() })
 }
 
 fn trusting(authorities: Vec<CertificateDer<'static>>) -> Result<Arc<RootCertStore>, CredentialsError> {

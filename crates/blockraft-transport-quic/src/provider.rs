@@ -1,0 +1,29 @@
+//! The provider of cryptography that the crate's features select. With both it is ring, as in quinn.
+
+use std::sync::Arc;
+
+#[cfg(all(feature = "aws-lc-rs", not(feature = "ring")))]
+pub(crate) use aws_lc_rs::{digest, hkdf, hmac, signature};
+#[cfg(feature = "ring")]
+pub(crate) use ring::{digest, hkdf, hmac, signature};
+use rustls::crypto::CryptoProvider;
+#[cfg(all(feature = "aws-lc-rs", not(feature = "ring")))]
+use rustls::crypto::aws_lc_rs::{cipher_suite, default_provider, kx_group};
+#[cfg(feature = "ring")]
+use rustls::crypto::ring::{cipher_suite, default_provider, kx_group};
+
+#[cfg(not(any(feature = "ring", feature = "aws-lc-rs")))]
+compile_error!("blockraft-transport-quic needs one of its features `ring` and `aws-lc-rs`");
+
+/// Offers the same ciphers and key exchanges with either library, whatever features of rustls the host enables.
+///
+/// AES-128-GCM comes first: rustls's own first choice, AES-256, costs more and protects no better here.
+pub(crate) fn provider() -> Arc<CryptoProvider> {
+    let cipher_suites = vec![
+        cipher_suite::TLS13_AES_128_GCM_SHA256,
+        cipher_suite::TLS13_AES_256_GCM_SHA384,
+        cipher_suite::TLS13_CHACHA20_POLY1305_SHA256,
+    ];
+    let kx_groups = vec![kx_group::X25519, kx_group::SECP256R1, kx_group::SECP384R1];
+    Arc::new(CryptoProvider { cipher_suites, kx_groups, ..default_provider() })
+}
