@@ -24,17 +24,19 @@ pub struct Condition {
     /// Whether leadership must not move to the member because of its priority.
     #[doc(hidden)]
     pub declines_leadership: bool,
-    /// Whether an operator of the member has chosen the report's receiver as the leader of the current term.
+    /// Whether an operator has chosen the report's receiver as the leader of this term, or of the next if the sender leads.
     #[doc(hidden)]
     pub has_chosen_leader: bool,
 }
 
-/// What the user of this member has said about who should lead.
+/// What the handles and the loop tell each other about who should lead.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct LeaderChoice {
     pub(crate) priority: i32,
     /// The target of the last explicit transfer, and the term that it keeps the role for.
     pub(crate) leader: Option<(NodeId, Term)>,
+    /// Set by the loop: whether another member has reported a different priority.
+    pub(crate) priorities_differ: bool,
 }
 
 /// How long a leader's state machine may be behind a voter's before the leader hands over.
@@ -118,7 +120,7 @@ impl Reports {
     /// Whether `node` is known to be a good replacement for a healthy leader, which needs more than being fit.
     pub(crate) fn is_ready(&self, node: NodeId) -> bool {
         let is_ready = |Report { tick, condition, lag, .. }: &Report| {
-            !condition.declines_leadership && lag.age(*tick) < self.tolerance / 3
+            !condition.declines_leadership && 3 * lag.age(*tick) <= self.tolerance
         };
         self.is_fit(node) && self.members.get(&node).is_some_and(is_ready)
     }

@@ -380,8 +380,8 @@ impl<O: Send, G: AppendGate> Loop<O, G> {
             promise.keep(Err(error));
         }
         *self.shared.unfit.lock() = self.replica.unfit_members();
-        let choice = *self.shared.choice.lock();
-        if let Some(to) = self.replica.follow_priorities(self.shared.node, choice) {
+        let preferred = self.replica.follow_priorities(self.shared.node, &mut self.shared.choice.lock());
+        if let Some(to) = preferred {
             info!(to = to.0, "handing_over_to_preferred_leader");
         }
         let mut condition = self.replica.condition();

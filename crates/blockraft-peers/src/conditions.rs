@@ -10,7 +10,7 @@
 use core::time::Duration;
 
 use blockraft_driver::{AppendGate, Condition, RoleStatus, StateMachine};
-use blockraft_types::{GroupId, LogIndex};
+use blockraft_types::{GroupId, LogIndex, NodeId};
 use bytes::{Buf, BufMut, Bytes};
 use tokio::time::sleep;
 
@@ -32,10 +32,7 @@ pub async fn report_condition_with<SM: StateMachine, G: AppendGate>(
     loop {
         let mut condition = *conditions.borrow_and_update();
         let RoleStatus { leader, term, .. } = *roles.borrow_and_update();
-        let reads_parts = |leader: &_| {
-            shared.rollback_guard.parts.since.is_some_and(|since| since <= shared.transport.wire_version(*leader))
-        };
-        if let Some(leader) = leader.filter(|leader| *leader != shared.own.node).filter(reads_parts) {
+        if let Some(leader) = leader.filter(|leader| *leader != shared.own.node && reads_parts(&requests, *leader)) {
             condition.declines_leadership = declines_leadership();
             condition.has_chosen_leader = shared.driver.chosen_leader() == Some((leader, term));
             let _repeated_if_lost = shared.transport.send(leader, encode(shared.group, condition));
@@ -47,6 +44,21 @@ pub async fn report_condition_with<SM: StateMachine, G: AppendGate>(
             () = sleep(INTERVAL) => {}
         }
     }
+}
+
+/// Tells `to`, ahead of an explicit transfer, to keep the leadership. A later report is lost if its sender stops at once.
+pub(crate) fn announce_choice<SM: StateMachine, G: AppendGate>(requests: &Requests<SM, G>, to: NodeId) {
+    let shared = &requests.shared;
+    if shared.driver.priorities_differ() && reads_parts(requests, to) {
+        let mut condition = *shared.driver.condition().borrow();
+        condition.has_chosen_leader = true;
+        let _later_reports_repeat_it = shared.transport.send(to, encode(shared.group, condition));
+    }
+}
+
+fn reads_parts<SM: StateMachine, G: AppendGate>(requests: &Requests<SM, G>, node: NodeId) -> bool {
+    let shared = &requests.shared;
+    shared.rollback_guard.parts.since.is_some_and(|since| since <= shared.transport.wire_version(node))
 }
 
 fn encode(group: GroupId, condition: Condition) -> Bytes {

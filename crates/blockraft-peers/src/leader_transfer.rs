@@ -8,6 +8,7 @@ use blockraft_driver::{AppendGate, RoleStatus, StateMachine};
 use blockraft_types::{NodeId, Term};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
+use crate::conditions::announce_choice;
 use crate::requests::Requests;
 
 /// What the caller of [`Requests::transfer_leadership`] decides.
@@ -82,6 +83,8 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
     /// Starts a transfer if this member leads in `term`, so that a late request doesn't depose a later leader.
     pub fn hand_over(&self, term: Term, to: NodeId) {
         if self.driver().roles().borrow().term == term {
+            self.driver().choose_leader(to, term.next());
+            announce_choice(self, to);
             let _stop_is_reported_elsewhere = self.driver().transfer_leadership(to);
         }
     }

@@ -20,6 +20,13 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
         self.shared.choice.lock().leader = Some((leader, term));
     }
 
+    /// Whether another member has reported a different priority than this one's. Members report only to the leader.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn priorities_differ(&self) -> bool {
+        self.shared.choice.lock().priorities_differ
+    }
+
     /// The arguments of the last call of [`choose_leader`](Self::choose_leader).
     #[doc(hidden)]
     #[must_use]

@@ -21,8 +21,8 @@ impl<G: AppendGate> Replica<G> {
     pub(crate) fn take_report(&mut self, from: NodeId, condition: Condition) {
         if self.raft.membership().incarnation(from).is_some() {
             self.reports.take(self.tick, from, condition, self.backlog.applied());
-            if condition.has_chosen_leader && self.role.role == Role::Leader {
-                self.chosen_term = Some(self.role.term);
+            if condition.has_chosen_leader {
+                self.take_choice(from);
             }
         }
     }

@@ -9,14 +9,15 @@ use crate::replica::Replica;
 
 impl<G: AppendGate> Replica<G> {
     /// Called after each tick. Returns the voter that this leader has begun to hand over to.
-    pub(crate) fn follow_priorities(&mut self, own: NodeId, choice: LeaderChoice) -> Option<NodeId> {
+    pub(crate) fn follow_priorities(&mut self, own: NodeId, choice: &mut LeaderChoice) -> Option<NodeId> {
         if let Some(leader) = self.role.leader {
             self.preference.observe_leader(self.tick, leader, self.reports.tolerance);
         }
         if choice.leader == Some((own, self.role.term)) {
             self.chosen_term = Some(self.role.term);
         }
-        if self.role.role != Role::Leader || self.reports.all_have_priority(choice.priority) {
+        choice.priorities_differ = !self.reports.all_have_priority(choice.priority);
+        if self.role.role != Role::Leader || !choice.priorities_differ {
             self.preference.forget_candidates();
             self.raft.prefer_successor(None);
             return None;
@@ -36,6 +37,15 @@ impl<G: AppendGate> Replica<G> {
         self.preference.begin_transfer(to);
         self.raft.step(Input::TransferLeadership { to });
         Some(to)
+    }
+
+    /// Takes the news from `from` that this member is the target of an explicit transfer.
+    pub(super) fn take_choice(&mut self, from: NodeId) {
+        if self.role.role == Role::Leader {
+            self.chosen_term = Some(self.role.term);
+        } else if self.role.leader == Some(from) {
+            self.chosen_term = Some(self.role.term.next());
+        }
     }
 
     /// The target of a handover that must happen now: `usual`, unless a successor in `status` has a higher priority.

@@ -24,11 +24,11 @@ async fn group(priorities: &[i32]) -> Group {
     group
 }
 
-/// Member 3 leads.
+/// Member 3 leads, and member 1 is no longer passed over for its short tenure.
 async fn settled(priorities: &[i32]) -> Group {
     let group = group(priorities).await;
     until(|| group[3].is_leader()).await;
-    pass(1_000).await;
+    pass(4_000).await;
     group
 }
 
