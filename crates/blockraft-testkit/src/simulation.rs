@@ -9,6 +9,7 @@ mod maintenance;
 mod model;
 mod nemesis;
 mod operator;
+mod priorities;
 mod process;
 pub(crate) mod report;
 mod run;
@@ -46,6 +47,7 @@ use crate::simulation::report::Report;
 /// - A [`Database`](blockraft_raft::Database) stores each position, syncs, and reaches the same state however many
 ///   commands share a commit.
 /// - While one member's application is slow or hangs, the others serve, and every log keeps its limit.
+/// - In the seeds with leader priorities, a member of the highest priority leads after the faults, and stays the leader.
 /// - Nothing panics, no member stops without a cause, and every member serves after the faults.
 ///
 /// # Limits

@@ -62,6 +62,7 @@ pub(crate) enum Law {
     Runs,
     Recovers,
     Isolates,
+    Prefers,
 }
 
 impl Law {
@@ -127,9 +128,13 @@ impl Law {
             Self::NeverPanics => {
                 "a mistake in the application or its test. `apply` must refuse a wrong command with a reply"
             }
-            Self::SameOrder | Self::Once | Self::Linearizable | Self::Runs | Self::Recovers | Self::Isolates => {
-                "a mistake in blockraft. Please report it with this text"
-            }
+            Self::SameOrder
+            | Self::Once
+            | Self::Linearizable
+            | Self::Runs
+            | Self::Recovers
+            | Self::Isolates
+            | Self::Prefers => "a mistake in blockraft. Please report it with this text",
         }
     }
 }

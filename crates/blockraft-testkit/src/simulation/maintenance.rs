@@ -16,7 +16,11 @@ pub(crate) async fn maintain(world: &World, node: &Node) -> Result<(), Error> {
 
 pub(crate) async fn transfer(world: &World, node: &Node, target: NodeId) -> Result<(), Error> {
     let was_leader = world.leads(target);
-    node.transfer_leadership(target).await?;
+    let outcome = node.transfer_leadership(target).await;
+    // Even a call that has failed may decide the next term.
+    let newest = world.running.lock().values().map(Node::current_term).fold(node.current_term(), Ord::max);
+    world.priorities.overrides.lock().insert(target, newest.next());
+    outcome?;
     world.report().leadership_transfers += u64::from(!was_leader);
     Ok(())
 }

@@ -18,6 +18,8 @@ pub(crate) struct Model {
     pub(crate) can_reopen: bool,
     /// Makes clients repeat commands without an id, as a negative control.
     pub(crate) omits_request_ids: bool,
+    /// Starts the members without their leader priorities, as a negative control.
+    pub(crate) omits_priorities: bool,
     /// The real time after which `apply` is assumed to wait for a snapshot. It is halved each time that it expires.
     pub(crate) blocked_timeout: Mutex<Duration>,
     pub(crate) command: Box<Draw>,
@@ -51,6 +53,7 @@ impl Model {
             }),
             can_reopen: false,
             omits_request_ids: false,
+            omits_priorities: false,
             blocked_timeout: Mutex::new(Duration::from_secs(2)),
             command: Box::new(move |chance, app| encode::<A>(typed(app), &command(chance, typed(app)))),
             compare_states: Box::new(move |found, expected| compare(typed(found), typed(expected))),

@@ -142,6 +142,7 @@ impl Process {
         let builder = RaftNode::builder(id, Deduplicated::new(watcher))
             .members(list)
             .config(world.config)
+            .leader_priority(if world.judge.model.omits_priorities { 0 } else { world.priorities.of(id) })
             .in_memory(&self.storage);
         let builder = builder.transport(move |binding: Binding| async move {
             remains.lock().is_loaded = true;

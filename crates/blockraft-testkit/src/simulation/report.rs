@@ -52,6 +52,8 @@ pub struct Report {
     pub multi_voter_changes: u64,
     /// Successful calls of `transfer_leadership` for a member that wasn't the leader.
     pub leadership_transfers: u64,
+    /// Seeds with unequal leader priorities in which the highest one led after the faults.
+    pub preferred_leaders: u64,
     /// Commands with a request id that were sent to another member after an unknown outcome.
     pub repeated_requests: u64,
     /// Repeated requests that had taken effect already, and got their first reply.

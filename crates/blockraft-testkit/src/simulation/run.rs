@@ -15,6 +15,7 @@ use crate::simulation::maintenance::{compare, snapshot, transfer};
 use crate::simulation::model::Model;
 use crate::simulation::nemesis::make_faults;
 use crate::simulation::operator::Operator;
+use crate::simulation::priorities::{MOVE_TIME_MAX, check_leader_stays, check_preferred_leader};
 use crate::simulation::report::Report;
 use crate::simulation::strain::strain_one_member;
 use crate::simulation::watcher::Judge;
@@ -40,7 +41,7 @@ pub(crate) fn run(model: &Arc<Model>, seed: u64, mut report: Report) -> Result<R
         let played = tokio::select! {
             biased;
             Some(breach) = found.recv() => return Err(breach),
-            played = timeout(RUN_TIME_MAX, play(&world)) => played,
+            played = timeout(RUN_TIME_MAX + MOVE_TIME_MAX, play(&world)) => played,
         };
         found.try_recv().map_or(Ok(()), Err)?;
         played.unwrap_or_else(|_| Err(Law::Recovers.broken("a request never ended"))).map_err(|breach| {
@@ -77,11 +78,13 @@ async fn play(world: &Arc<World>) -> Result<(), Breach> {
             if !comparison.all_equal() {
                 return Err(broken(&format!("can't compare all replicas: {comparison:?}")));
             }
+            check_preferred_leader(world).await?;
             let target = world.victim();
             transfer(world, &node, target).await.map_err(failed)?;
             if !world.leads(target) {
                 return Err(broken(&format!("transferred leadership to member {target}, which doesn't lead")));
             }
+            check_leader_stays(world).await?;
         }
     }
     if world.has_delays && 3 <= members.len() { strain_one_member(world).await } else { Ok(()) }

@@ -282,6 +282,14 @@ fn a_command_that_is_repeated_without_a_request_id_takes_effect_twice() {
 }
 
 #[test]
+fn members_that_ignore_their_priorities_are_flagged() {
+    let mut simulation = simulation(None);
+    Arc::get_mut(&mut simulation.model).unwrap().omits_priorities = true;
+    let failure = simulation.check().unwrap_err();
+    assert!(failure.breach.law == Law::Prefers && failure.breach.finding.contains("have priority"), "{failure}");
+}
+
+#[test]
 fn long_values_are_shown_around_their_difference() {
     let [found, expected] = ["left", "right"].map(|word| ["ä".repeat(9_000), "ö".repeat(9_000)].join(word));
     let text = difference(&found, &expected).unwrap();
@@ -300,6 +308,7 @@ fn the_simulation_notices_each_mistake_of_a_raft_node() {
         ("SnapshotOfferIgnored", &[Law::Recovers]),
         ("FollowerLogUnlimited", &[Law::Isolates]),
         ("FullLeaderStays", &[Law::Isolates]),
+        ("ExplicitTransferUndone", &[Law::Prefers]),
     ] {
         blockraft_raft::planted::choose(Some(mistake));
         blockraft_driver::planted::choose(Some(mistake));

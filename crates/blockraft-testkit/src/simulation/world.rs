@@ -13,6 +13,7 @@ use rand::{Rng, SeedableRng};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, Sleep, sleep};
 
+use crate::simulation::priorities::Priorities;
 use crate::simulation::report::Report;
 use crate::simulation::watcher::{Judge, Node};
 
@@ -22,6 +23,7 @@ pub(crate) struct World {
     pub(crate) network: Network,
     pub(crate) config: RaftConfig,
     pub(crate) faults: Faults,
+    pub(crate) priorities: Priorities,
     /// The delay of a frame, in milliseconds.
     pub(crate) delay: Range<u64>,
     pub(crate) began: Instant,
@@ -74,6 +76,7 @@ impl World {
             network,
             config,
             faults,
+            priorities: Priorities::new(seed),
             delay,
             began,
             has_delays: chance.random(),
