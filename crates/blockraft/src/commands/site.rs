@@ -106,8 +106,8 @@ Examples:
   blockraft site rm www.example.org
 
 These commands change the cluster's http_sites, and all members follow without a restart.
-Changes require the `admin` credentials. If two changes overlap, one may fail and can be
-repeated; no change is lost. `rm` exits with 3 if there is no such site.
+Changes require the `admin` credentials. Overlapping changes all take effect.
+`rm` exits with 3 if there is no such site.
 
 Only members with http_gateway serve sites. `blockraft status` warns if there is no such member.
 
