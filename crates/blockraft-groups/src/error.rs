@@ -21,7 +21,7 @@ pub enum Error {
         group: String,
     },
     /// The host stores another member of the group.
-    #[error("this host stores member {stored} of the group `{group}`: start that member, or delete it first")]
+    #[error("this host stores member {stored} of the group `{group}`: use that id, or delete that member first")]
     #[non_exhaustive]
     OtherMember {
         /// The name of the group.

@@ -1,6 +1,7 @@
 //! The place of one group's member on a host.
 
 use std::io;
+use std::panic::resume_unwind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -50,9 +51,10 @@ impl Group {
         let has_metrics = self.has_metrics;
         // At this level, a filter that keeps any of the events also keeps their span.
         let span = error_span!(parent: None, "raft", group = name);
-        let spawn = |task| drop(tokio::spawn(Instrument::instrument(task, span.clone())));
-        let start = builder.transport(self).start_with(StdRng::from_os_rng(), spawn);
-        let node = start.instrument(span.clone()).await?;
+        let spawn = |task| drop(tokio::spawn(Instrument::in_current_span(task)));
+        // A task keeps the claim even if the caller leaves, while another thread still opens the directory.
+        let start = tokio::spawn(builder.transport(self).start_with(StdRng::from_os_rng(), spawn).instrument(span));
+        let node = start.await.unwrap_or_else(|error| resume_unwind(error.into_panic()))?;
         if has_metrics {
             blockraft_raft_metrics::connect_with_labels(&node, &[("group", &name)])?;
         }

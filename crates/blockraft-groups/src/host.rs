@@ -1,7 +1,7 @@
 //! A process that runs members of many groups.
 
 use core::fmt;
-use std::io;
+use std::panic::resume_unwind;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -65,7 +65,7 @@ impl Host {
     ) -> Result<Self, Error> {
         let own = Peer { node: NodeId(id.0), incarnation: HOST_INCARNATION, boot };
         let opened = transport.open(Binding::new(own, address.clone(), Arc::new(KeepRunningHost))).await;
-        let state = State { newest_channel: boot.0, ..State::default() };
+        let state = State { own_address: address.to_string(), newest_channel: boot.0, ..State::default() };
         let router = Arc::new(Router { transport: opened.map_err(Error::Transport)?, state: Mutex::new(state) });
         let stop = CancellationToken::new();
         let shared = SharedHost {
@@ -83,7 +83,8 @@ impl Host {
 
     /// Connects to the host `id`, or changes its address. A program can pass all hosts, this one included.
     ///
-    /// Members are listed with the addresses of their hosts, spelled as in this call.
+    /// Members are listed with the addresses of their hosts, spelled as in this call and in that host's [`start`](Self::start).
+    /// A host that starts with another address is refused, so a copy of its directory can run elsewhere without effect.
     ///
     /// # Errors
     /// [`Error::Invalid`], also if another host has the address.
@@ -138,14 +139,16 @@ impl Host {
         self.shared.registry.members()
     }
 
-    /// **Deletes all data of the group `name` on this host**, and records that for ever. The call can be repeated.
+    /// **Deletes all data of `member` of the group `name`**, and records that for ever. The call can be repeated, and never
+    /// deletes a later member.
     ///
     /// If the group continues on other hosts, remove this member from it first. If it doesn't, delete it on every host.
     ///
     /// # Errors
-    /// [`Error::InUse`] until the member has stopped, [`Error::Invalid`] for an unknown name, or [`Error::Directory`].
-    pub async fn delete(&self, name: &str) -> Result<(), Error> {
-        self.with_claim(name, |claim| claim.host.registry.delete(&claim.group)).await
+    /// [`Error::InUse`] until the member has stopped, [`Error::OtherMember`], [`Error::Directory`], or [`Error::Invalid`] if
+    /// this host has never stored the member.
+    pub async fn delete(&self, name: &str, member: NodeId) -> Result<(), Error> {
+        self.with_claim(name, move |claim| claim.host.registry.delete(&claim.group, member)).await
     }
 
     /// Closes the transport, which frees the host's address. Shut the members down first, or they stop with a failure.
@@ -168,8 +171,7 @@ impl Host {
 }
 
 async fn on_thread<T: Send + 'static>(work: impl FnOnce() -> Result<T, Error> + Send + 'static) -> Result<T, Error> {
-    let interrupted = |error| Err(Error::Directory { path: PathBuf::new(), source: io::Error::other(error) });
-    spawn_blocking(work).await.unwrap_or_else(interrupted)
+    spawn_blocking(work).await.unwrap_or_else(|error| resume_unwind(error.into_panic()))
 }
 
 fn parse_host(id: HostId, address: impl fmt::Display) -> Result<PeerAddress, Error> {

@@ -8,7 +8,7 @@ use blockraft_transport::ConnectFailure;
 use blockraft_transport::bulk_inbox::BulkInbox;
 use blockraft_transport::connections::{ConnectionLimits, Connections};
 use blockraft_transport::{
-    Binding, Bulk, BulkError, CertificateEnds, Incoming, Peer, PeerAddress, PeerStatus, Probe, SendError, Transport,
+    Binding, Bulk, BulkError, Incoming, Peer, PeerAddress, PeerStatus, Probe, SendError, Transport,
 };
 use blockraft_types::NodeId;
 use bytes::Bytes;
@@ -82,7 +82,7 @@ impl Transport for MemberTransport {
             let Some(address) = address else { return member.dials.remove(&node).map(drop) };
             if member.dials.get(&node).is_none_or(|dial| dial.address != address) {
                 member.dials.insert(node, Dial { address, pending: None, failure: None });
-                member.dial(group, &state.hosts, &state.links, &mut state.newest_channel);
+                state.dial(Some(group));
             }
             Some(())
         });
@@ -102,7 +102,7 @@ impl Transport for MemberTransport {
         self.with_state(|state, group| {
             let dial = state.members.get(group)?.dials.get(&peer)?;
             match state.hosts.get(&dial.address) {
-                None => Some(UNKNOWN_ADDRESS.to_owned()),
+                None => Some("no other host has its address: correct it, or call `Host::add_host`".to_owned()),
                 Some(host) if state.links.contains_key(host) => dial.failure.clone(),
                 Some(host) => self.router.transport.connect_failure(*host),
             }
@@ -112,15 +112,12 @@ impl Transport for MemberTransport {
     /// Knows the members that have a channel to this one.
     async fn probe(&self, address: &PeerAddress) -> Probe {
         let host = self.router.state.lock().hosts.get(address).copied();
-        let Some(host) = host else { return Probe::Failed(ConnectFailure::Other(UNKNOWN_ADDRESS.to_owned())) };
-        let mut peers = self.queues.connections.peers().into_iter();
-        let found = peers
-            .find_map(|(status, sender)| status.connected.filter(|_| sender.is_some_and(|to| to.window.host == host)));
-        found.map_or(Probe::Unsupported, |Peer { node, incarnation, .. }| Probe::Reached { node, incarnation })
-    }
-
-    fn certificate_ends(&self) -> Option<CertificateEnds> {
-        self.router.transport.certificate_ends()
+        let leads_there = |sender: &Option<Arc<Sender>>| sender.as_ref().is_some_and(|to| Some(to.window.host) == host);
+        let found = self.queues.connections.peers().into_iter().find(|(_, sender)| leads_there(sender));
+        match found.and_then(|(status, _)| status.connected) {
+            Some(Peer { node, incarnation, .. }) => Probe::Reached { node, incarnation },
+            None => Probe::Failed(ConnectFailure::Other("no member of the group is connected from there".to_owned())),
+        }
     }
 
     async fn close(&self) {
@@ -133,8 +130,6 @@ impl Drop for MemberTransport {
         self.leave();
     }
 }
-
-const UNKNOWN_ADDRESS: &str = "no other host has its address: correct the address, or call `Host::add_host`";
 
 /// Twice the bytes that a peer has in flight.
 const UNREAD_BULK_BYTES_MAX: u32 = 16 << 20;

@@ -12,56 +12,35 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct ChannelId(#[serde(with = "postcard::fixint::le")] pub(crate) u64);
 
+/// - A `Piece` is followed by the bytes of frame number `frame`, from `offset` on.
+/// - A `Mark` asks for a `Receipt` for the first `sent` bytes of all pieces. `micros` is the clock of the mark's sender.
+/// - A `Transfer` uses the bulk lane, and is followed by the group's header. If that doesn't fit, it is the body of a
+///   `LongHeader`, which is sent before.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Message {
-    /// Asks for a channel to member `to`. Repeated until a reply arrives.
-    Dial {
-        channel: ChannelId,
-        group: String,
-        from: Identity,
-        to: NodeId,
-    },
-    Reply {
-        channel: ChannelId,
-        group: String,
-        verdict: Verdict,
-    },
-    Close {
-        channel: ChannelId,
-    },
-    /// Followed by the bytes of frame number `frame`, from `offset` on.
-    Piece {
-        channel: ChannelId,
-        frame: u32,
-        offset: u32,
-        length: u32,
-    },
-    /// Asks for a receipt for the first `sent` bytes of all pieces. `micros` is the sender's clock.
-    Mark {
-        sent: u64,
-        micros: u64,
-    },
-    /// Repeats a mark.
-    Receipt {
-        sent: u64,
-        micros: u64,
-    },
-    /// On the bulk lane. Followed by the group's header, unless that is long.
-    Transfer {
-        channel: ChannelId,
-        number: u64,
-        has_long_header: bool,
-    },
-    /// On the bulk lane, before its transfer. The body is a header that doesn't fit behind a message.
-    LongHeader {
-        channel: ChannelId,
-        number: u64,
-    },
-    TransferResult {
-        channel: ChannelId,
-        number: u64,
-        is_taken: bool,
-    },
+    Dial(DialRequest),
+    Reply { channel: ChannelId, group: String, verdict: Verdict },
+    Close { channel: ChannelId },
+    Piece { channel: ChannelId, frame: u32, offset: u32, length: u32 },
+    Mark { sent: u64, micros: u64 },
+    Receipt { sent: u64, micros: u64 },
+    Transfer { channel: ChannelId, number: u64, has_long_header: bool },
+    LongHeader { channel: ChannelId, number: u64 },
+    TransferResult { channel: ChannelId, number: u64, is_taken: bool },
+}
+
+/// Asks for a channel to member `to`. It is repeated until a reply arrives.
+///
+/// A connection may lead to a copy of a host that runs elsewhere. Its members must neither take part nor report removals,
+/// so both hosts must agree about their addresses.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct DialRequest {
+    pub(crate) channel: ChannelId,
+    pub(crate) group: String,
+    pub(crate) from: Identity,
+    pub(crate) to: NodeId,
+    pub(crate) from_address: String,
+    pub(crate) to_address: String,
 }
 
 /// The response to a dial.
@@ -73,6 +52,8 @@ pub(crate) enum Verdict {
     /// The host runs this other member of the group.
     OtherMember(NodeId),
     Refused(Identity, #[serde(with = "RefusalFormat")] IdentityRefusal),
+    /// The hosts disagree about the address of one of them.
+    OtherAddress,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

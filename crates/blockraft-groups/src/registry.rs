@@ -16,6 +16,7 @@ use std::path::{Path, PathBuf};
 use blockraft_platform::{open_lock_file, sync_directory, sync_parent, sync_with_ancestors};
 use blockraft_types::NodeId;
 use parking_lot::Mutex;
+use tracing::warn;
 
 use crate::error::Error;
 
@@ -56,7 +57,9 @@ impl Registry {
             let record = records.entry(group.to_owned()).or_default();
             if kind == DELETED {
                 record.deleted = record.deleted.max(Some(id));
-                remove_contents(&path)?;
+                if let Err(error) = remove_contents(&path) {
+                    warn!(directory = %path.display(), %error, "deleted_group_not_emptied");
+                }
             } else if record.stored.replace(id).is_some() {
                 return Err(io::Error::other(format!("it has two members of the group `{group}`: move one away")));
             }
@@ -79,21 +82,29 @@ impl Registry {
             Record { stored: Some(stored), .. } if stored != id => {
                 return Err(Error::OtherMember { group: group.to_owned(), stored });
             }
-            _ => fs::create_dir_all(&path).and_then(|()| sync_parent(&path)).map_err(|source| self.failed(source))?,
+            _ => fs::create_dir_all(&path).map_err(|source| self.failed(source))?,
         }
         self.records.lock().entry(group.to_owned()).or_default().stored = Some(id);
+        sync_parent(&path).map_err(|source| self.failed(source))?;
         Ok(path)
     }
 
-    /// Deletes the stored member, or finishes its deletion. The caller has claimed the group.
-    pub(crate) fn delete(&self, group: &str) -> Result<(), Error> {
+    /// Deletes a member, or finishes its deletion. The caller has claimed the group.
+    pub(crate) fn delete(&self, group: &str, id: NodeId) -> Result<(), Error> {
         let Record { stored, deleted } = self.record(group);
-        let unknown = || Error::Invalid(format!("this host has never stored the group `{group}`: check the name"));
-        let id = stored.or(deleted).ok_or_else(unknown)?;
+        let path = self.path(group, MEMBER, id);
         let tombstone = self.path(group, DELETED, id);
-        if stored.is_some() {
-            fs::rename(self.path(group, MEMBER, id), &tombstone).map_err(|source| self.failed(source))?;
-            self.records.lock().insert(group.to_owned(), Record { stored: None, deleted: deleted.max(stored) });
+        match stored {
+            // A member that is stopping has closed its transport, and so given up its claim, before it frees its directory.
+            Some(stored) if stored == id && is_locked(&path) => return Err(Error::InUse { group: group.to_owned() }),
+            Some(stored) if stored == id => {
+                fs::rename(path, &tombstone).map_err(|source| self.failed(source))?;
+                self.records.lock().insert(group.to_owned(), Record { stored: None, deleted: deleted.max(Some(id)) });
+            }
+            _ if deleted == Some(id) => {}
+            _ if Some(id) < deleted => return Ok(()),
+            Some(stored) => return Err(Error::OtherMember { group: group.to_owned(), stored }),
+            None => return Err(Error::Invalid(format!("this host has no member {id} of `{group}`: check the name"))),
         }
         sync_directory(&self.root).and_then(|()| remove_contents(&tombstone)).map_err(|source| self.failed(source))?;
         if let Some(earlier) = deleted.filter(|earlier| *earlier < id) {
@@ -131,6 +142,11 @@ fn parse(name: &str) -> Option<(&str, &str, NodeId)> {
     let (group, kind) = rest.rsplit_once('-')?;
     let id = digits.parse::<u64>().ok().filter(|id| id.to_string() == digits)?;
     ([MEMBER, DELETED].contains(&kind) && check_name(group).is_ok()).then_some((group, kind, NodeId(id)))
+}
+
+/// Whether a `RaftNode` has the directory open.
+fn is_locked(directory: &Path) -> bool {
+    File::open(directory.join("lock")).is_ok_and(|lock| matches!(lock.try_lock(), Err(TryLockError::WouldBlock)))
 }
 
 fn remove_contents(directory: &Path) -> io::Result<()> {

@@ -30,7 +30,7 @@ impl Router {
             loop {
                 ticks.tick().await;
                 let mut state = self.state.lock();
-                state.dial_all();
+                state.dial(None);
                 for link in state.links.values_mut() {
                     link.channels.retain(|_, receiver| receiver.is_open());
                     link.window.repeat_mark();
@@ -67,7 +67,7 @@ impl Router {
                 let window = Arc::new(Window::new(Arc::clone(&self.transport), host.node));
                 let mut state = self.state.lock();
                 state.links.insert(host.node, Link { window, channels: BTreeMap::new() });
-                state.dial_all();
+                state.dial(None);
             }
             Incoming::Disconnected(host) => drop(self.state.lock().links.remove(&host)),
             Incoming::Message { from, frame } => match Message::decode(&frame) {
@@ -82,7 +82,7 @@ impl Router {
         let mut state = self.state.lock();
         let link = state.links.get_mut(&host)?;
         match message {
-            Message::Dial { channel, group, from, to } => state.take_dial(host, channel, group, from.0, to)?,
+            Message::Dial(request) => state.take_dial(host, request)?,
             Message::Reply { channel, group, verdict } => state.take_reply(host, channel, &group, verdict)?,
             Message::Close { channel } => drop(link.channels.remove(&channel)),
             Message::Piece { channel, frame, offset, length } => match link.channels.get_mut(&channel) {

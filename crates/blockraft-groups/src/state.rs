@@ -9,11 +9,12 @@ use blockraft_transport::{IdentityPolicy, IdentityRefusal, Peer, PeerAddress};
 use blockraft_types::NodeId;
 
 use crate::channel::{Receiver, Sender};
-use crate::message::{ChannelId, Identity, Message, Verdict};
+use crate::message::{ChannelId, DialRequest, Identity, Message, Verdict};
 use crate::window::Window;
 
 #[derive(Debug, Default)]
 pub(crate) struct State {
+    pub(crate) own_address: String,
     /// The ids of the other hosts.
     pub(crate) hosts: BTreeMap<PeerAddress, NodeId>,
     /// The connected hosts.
@@ -56,22 +57,36 @@ pub(crate) struct Dial {
 }
 
 impl State {
-    pub(crate) fn dial_all(&mut self) {
-        for (group, member) in &mut self.members {
-            member.dial(group, &self.hosts, &self.links, &mut self.newest_channel);
+    /// Dials the peers that have an address and no channel: those of one group, or of all.
+    pub(crate) fn dial(&mut self, only: Option<&str>) {
+        for (group, member) in self.members.iter_mut().filter(|(group, _)| only.is_none_or(|only| only == *group)) {
+            let connections = &member.queues.connections;
+            for (to, dial) in member.dials.iter_mut().filter(|(to, _)| connections.connected(**to).is_none()) {
+                let Some(link) = self.hosts.get(&dial.address).and_then(|host| self.links.get(host)) else { continue };
+                // A repetition keeps the channel, so that a reply counts however long it takes.
+                dial.pending.take_if(|(host, _)| *host != link.window.host);
+                let (_, channel) = *dial.pending.get_or_insert_with(|| {
+                    self.newest_channel = self.newest_channel.wrapping_add(1);
+                    (link.window.host, ChannelId(self.newest_channel))
+                });
+                link.window.tell(&Message::Dial(DialRequest {
+                    channel,
+                    group: group.clone(),
+                    from: Identity(member.own),
+                    to: *to,
+                    from_address: self.own_address.clone(),
+                    to_address: dial.address.to_string(),
+                }));
+            }
         }
     }
 
-    pub(crate) fn take_dial(
-        &mut self,
-        host: NodeId,
-        mut channel: ChannelId,
-        group: String,
-        from: Peer,
-        to: NodeId,
-    ) -> Option<()> {
+    pub(crate) fn take_dial(&mut self, host: NodeId, request: DialRequest) -> Option<()> {
+        let DialRequest { mut channel, group, from: Identity(from), to, from_address, to_address } = request;
         let link = self.links.get_mut(&host)?;
+        let is_elsewhere = self.hosts.iter().any(|(address, id)| *id == host && address.as_str() != from_address);
         let verdict = match self.members.get_mut(&group) {
+            _ if is_elsewhere || to_address != self.own_address => Verdict::OtherAddress,
             None => Verdict::NotRunning,
             Some(member) if member.own.node != to => Verdict::OtherMember(member.own.node),
             Some(member) if link.channels.contains_key(&channel) => Verdict::Accepted(Identity(member.own)),
@@ -103,27 +118,6 @@ impl State {
 }
 
 impl Member {
-    pub(crate) fn dial(
-        &mut self,
-        group: &str,
-        hosts: &BTreeMap<PeerAddress, NodeId>,
-        links: &BTreeMap<NodeId, Link>,
-        newest_channel: &mut u64,
-    ) {
-        for (to, dial) in self.dials.iter_mut().filter(|(to, _)| self.queues.connections.connected(**to).is_none()) {
-            let Some((host, link)) = hosts.get(&dial.address).and_then(|host| links.get_key_value(host)) else {
-                continue;
-            };
-            // A repetition keeps the channel, so that a reply counts however long it takes.
-            dial.pending.take_if(|(dialled, _)| dialled != host);
-            let (_, channel) = *dial.pending.get_or_insert_with(|| {
-                *newest_channel = newest_channel.wrapping_add(1);
-                (*host, ChannelId(*newest_channel))
-            });
-            link.window.tell(&Message::Dial { channel, group: group.to_owned(), from: Identity(self.own), to: *to });
-        }
-    }
-
     /// Does nothing unless the reply is for a pending dial.
     fn take_reply(&mut self, link: &mut Link, channel: ChannelId, verdict: Verdict) {
         let pending = Some((link.window.host, channel));
@@ -134,6 +128,7 @@ impl Member {
                 None
             }
             Verdict::Accepted(_) => Some("this node doesn't accept its process as that member".to_owned()),
+            Verdict::OtherAddress => Some("`Host::start` and `add_host` got different addresses for a host".to_owned()),
             Verdict::NotRunning => Some("its host doesn't run this group".to_owned()),
             Verdict::OtherMember(other) => Some(format!("its host runs member {other} of this group")),
             Verdict::Refused(Identity(by), reason) => {

@@ -71,18 +71,23 @@ pub fn allocated_bytes(file: &Metadata) -> u64 {
 /// Makes an empty file take `bytes` of its volume.
 ///
 /// # Errors
-/// Those of the file system. The file may then be shorter.
+/// Those of the file system. The file is then emptied again.
 pub fn allocate(file: &File, bytes: u64) -> io::Result<()> {
     allocate_or_write(file, bytes, fallocate)
 }
 
 /// Some file systems lack `fallocate`, such as ext3 and NFS 3, and they disagree about the error.
 fn allocate_or_write(mut file: &File, bytes: u64, fallocate: fn(&File, u64) -> io::Result<()>) -> io::Result<()> {
-    fallocate(file, bytes).or_else(|_| {
+    let allocated = fallocate(file, bytes).or_else(|error| {
+        if matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) {
+            return Err(error);
+        }
         io::copy(&mut io::repeat(0).take(bytes), &mut file)?;
         // A network file system takes the space only now.
         file.sync_data()
-    })
+    });
+    // A part of the space would be the last that a quota allows.
+    allocated.inspect_err(|_| drop(file.set_len(0)))
 }
 
 #[cfg(any(target_os = "linux", target_os = "macos"))]
@@ -108,6 +113,14 @@ mod tests {
         allocate(&with, 100_000).unwrap();
         allocate_or_write(&without, 100_000, |_, _| Err(ErrorKind::Unsupported.into())).unwrap();
         assert_eq!([with, without].map(|file| file.metadata().unwrap().len()), [100_000; 2]);
+    }
+
+    #[test]
+    fn a_file_that_meets_a_quota_keeps_no_space() {
+        let file = tempfile::tempfile().unwrap();
+        let partly = |file: &std::fs::File, _| file.set_len(7).and(Err(ErrorKind::QuotaExceeded.into()));
+        assert_eq!(allocate_or_write(&file, 100_000, partly).unwrap_err().kind(), ErrorKind::QuotaExceeded);
+        assert_eq!(file.metadata().unwrap().len(), 0);
     }
 
     #[test]

@@ -125,7 +125,7 @@ impl Process {
             ("remove", _) => first.remove_member(NodeId(3)).await?,
             ("replace", _) => {
                 first.shutdown().await;
-                self.host.delete("0").await?;
+                self.host.delete("0", NodeId(3)).await?;
                 self.nodes[0] = self.start_member(0, NodeId(4), true).await?;
             }
             ("add", _) => first.add_member(NodeId(4), &self.addresses[2]).await?,

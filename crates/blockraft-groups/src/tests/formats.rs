@@ -7,8 +7,19 @@ use bytes::Bytes;
 use tempfile::TempDir;
 
 use crate::host::HostId;
-use crate::message::{ChannelId, Identity, Message, PREFIX_BYTES_MAX, Verdict};
+use crate::message::{ChannelId, DialRequest, Identity, Message, PREFIX_BYTES_MAX, Verdict};
 use crate::tests::line::{LAN, open, peer, start_host};
+
+fn dial(channel: ChannelId, from: u64) -> Message {
+    Message::Dial(DialRequest {
+        channel,
+        group: "ab".to_owned(),
+        from: Identity(peer(from)),
+        to: NodeId(1),
+        from_address: "host-2:7000".to_owned(),
+        to_address: "host-1:7000".to_owned(),
+    })
+}
 
 fn samples() -> Vec<(Message, Vec<u8>)> {
     let channel = ChannelId(0x0102);
@@ -20,8 +31,8 @@ fn samples() -> Vec<(Message, Vec<u8>)> {
     let refusal = |reason, code: u8| reply(Verdict::Refused(from, reason), &[&[3; 19][..], &[code]].concat());
     vec![
         (
-            Message::Dial { channel, group: "ab".to_owned(), from, to: NodeId(1) },
-            with_channel(0, &[&b"\x02ab"[..], &[3; 18], &[1]].concat()),
+            dial(channel, 3),
+            with_channel(0, &[&b"\x02ab"[..], &[3; 18], b"\x01\x0bhost-2:7000\x0bhost-1:7000"].concat()),
         ),
         reply(Verdict::Accepted(from), &[&[0][..], &[3; 18]].concat()),
         reply(Verdict::NotRunning, &[1]),
@@ -29,6 +40,7 @@ fn samples() -> Vec<(Message, Vec<u8>)> {
         refusal(IdentityRefusal::OtherIncarnation, 0),
         refusal(IdentityRefusal::Removed, 1),
         refusal(IdentityRefusal::Superseded, 2),
+        reply(Verdict::OtherAddress, &[4]),
         (Message::Close { channel }, with_channel(2, &[])),
         (Message::Piece { channel, frame: 5, offset: 0, length: 4 }, with_channel(3, &[5, 0, 4])),
         (Message::Mark { sent: 7, micros: 8 }, vec![4, 7, 8]),
@@ -76,8 +88,7 @@ fn mutated_messages_leave_a_host_working() {
     });
 
     let channel = ChannelId(7);
-    let dial = Message::Dial { channel, group: "ab".to_owned(), from: Identity(peer(77)), to: NodeId(1) };
-    sender.send(NodeId(1), dial.encode(&[])).unwrap();
+    sender.send(NodeId(1), dial(channel, 77).encode(&[])).unwrap();
     sender.send(NodeId(1), Message::Piece { channel, frame: 1, offset: 0, length: 2 }.encode(b"ok")).unwrap();
     let expected = Incoming::Message { from: peer(77), frame: "ok".into() };
     let arrives = async { while member.receive().await.unwrap() != expected {} };

@@ -57,12 +57,12 @@ async fn durable_groups_return_after_a_restart_except_a_deleted_one() {
     for (node, text) in hosts[0].1.iter().zip(["in a", "in b", "in c"]) {
         node.append_entry(text.to_owned()).await.unwrap();
     }
-    for (host, nodes) in hosts {
-        assert!(matches!(host.delete("b").await, Err(Error::InUse { .. })));
+    for (id, (host, nodes)) in (1..).map(NodeId).zip(hosts) {
+        assert!(matches!(host.delete("b", id).await, Err(Error::InUse { .. })));
         for node in &nodes {
             node.shutdown().await;
         }
-        host.delete("b").await.unwrap();
+        host.delete("b", id).await.unwrap();
         host.shutdown().await;
     }
 
@@ -86,8 +86,13 @@ async fn a_group_returns_only_with_a_higher_id_and_keeps_one_tombstone() {
         assert!(matches!(host.group("x-member-1", NodeId(id)).await, Err(Error::InUse { .. })));
         drop(group);
         assert!(matches!(host.group("x-member-1", NodeId(id + 1)).await, Err(Error::OtherMember { .. })));
-        host.delete("x-member-1").await.unwrap();
-        host.delete("x-member-1").await.unwrap();
+        assert!(matches!(host.delete("x-member-1", NodeId(id + 1)).await, Err(Error::OtherMember { .. })));
+        if 3 < id {
+            host.delete("x-member-1", NodeId(3)).await.unwrap();
+            assert_eq!(host.groups(), [("x-member-1".to_owned(), NodeId(id))], "a late repetition deletes nothing");
+        }
+        host.delete("x-member-1", NodeId(id)).await.unwrap();
+        host.delete("x-member-1", NodeId(id)).await.unwrap();
         for old in 1..=id {
             assert!(matches!(host.group("x-member-1", NodeId(old)).await, Err(Error::Deleted { .. })));
         }
@@ -104,7 +109,9 @@ async fn a_start_finishes_an_interrupted_deletion_and_touches_nothing_else() {
         fs::create_dir(root.path().join(name)).unwrap();
         fs::write(root.path().join(name).join("data"), "data").unwrap();
     }
+    fs::write(root.path().join("group-c-deleted-1"), "can't be emptied").unwrap();
     let host = start(root.path()).await.unwrap();
+    assert!(matches!(host.group("c", NodeId(1)).await, Err(Error::Deleted { .. })));
     assert_eq!(host.groups(), [("a".to_owned(), NodeId(9))]);
     assert_eq!(names(&root.path().join("group-a-deleted-5")), [""; 0]);
     assert!(kept.iter().all(|name| names(&root.path().join(name)) == ["data"]));
@@ -117,10 +124,10 @@ async fn wrong_input_is_refused_with_advice_and_leaves_no_trace() {
     let host = start(root.path()).await.unwrap();
     for name in ["", "Upper", "a/b", "..\\b", "a b", "ä", &"a".repeat(101)] {
         assert!(host.group(name, NodeId(1)).await.unwrap_err().to_string().contains("use 1 to 100 lower-case"));
-        assert!(matches!(host.delete(name).await, Err(Error::Invalid(_))));
+        assert!(matches!(host.delete(name, NodeId(1)).await, Err(Error::Invalid(_))));
     }
     assert!(matches!(host.group("a", NodeId(0)).await, Err(Error::Invalid(_))));
-    assert!(host.delete("unknown").await.unwrap_err().to_string().contains("check the name"));
+    assert!(host.delete("unknown", NodeId(1)).await.unwrap_err().to_string().contains("check the name"));
     assert_eq!(names(root.path()), ["lock"]);
 
     host.add_host(HostId(2), " b:7000 ").unwrap();
@@ -150,6 +157,33 @@ async fn a_host_lasts_as_long_as_its_members_and_its_shutdown_stops_them() {
     host.shutdown().await;
     assert_eq!(node.stopped().await.kind(), ErrorKind::Failed);
     assert!(late.start(member(1, 1)).await.unwrap_err().to_string().ends_with("the host has stopped"));
+}
+
+#[tokio::test]
+async fn a_member_is_not_deleted_while_its_directory_is_open() {
+    let root = TempDir::new().unwrap();
+    let host = start(root.path()).await.unwrap();
+    let group = host.group("a", NodeId(1)).await.unwrap();
+    let directory = group.directory().to_owned();
+    let (release, released) = std::sync::mpsc::channel::<()>();
+    let (is_opening, opening) = tokio::sync::oneshot::channel();
+    let slow_opener = move |path: &Path| {
+        is_opening.send(()).unwrap();
+        released.recv().unwrap_err();
+        FileLog::opener()(path)
+    };
+    tokio::select! {
+        started = group.start(member(1, 2).on_disk(&directory, slow_opener)) => panic!("{started:?}"),
+        opening = opening => opening.unwrap(),
+    }
+    assert!(matches!(host.delete("a", NodeId(1)).await, Err(Error::InUse { .. })), "the start was cancelled");
+    drop(release);
+
+    let directory = host.group("b", NodeId(1)).await.unwrap().directory().to_owned();
+    let unclaimed = member(1, 2).on_disk(directory, FileLog::opener()).transport(Network::new()).start().await.unwrap();
+    assert!(matches!(host.delete("b", NodeId(1)).await, Err(Error::InUse { .. })));
+    unclaimed.shutdown().await;
+    host.delete("b", NodeId(1)).await.unwrap();
 }
 
 #[derive(Clone, Default)]

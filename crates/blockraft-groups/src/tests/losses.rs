@@ -6,13 +6,14 @@ use std::sync::Arc;
 use blockraft_transport::{
     Binding, Faults, IdentityPolicy, IdentityRefusal, Incoming, Network, Peer, Probe, Transport, TransportOpener,
 };
-use blockraft_types::NodeId;
+use blockraft_types::{BootNonce, NodeId};
 use bytes::Bytes;
 use tempfile::TempDir;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 use crate::host::{Host, HostId};
+use crate::registry::Registry;
 use crate::tests::line::{LAN, address, open, peer, start_host};
 
 async fn two_hosts(network: &Network, directory: &TempDir) -> [Host; 2] {
@@ -116,7 +117,32 @@ async fn a_failed_dial_says_what_is_wrong() {
     assert_eq!(dialler.connect_error(NodeId(3)), None);
     let reached = Probe::Reached { node: NodeId(3), incarnation: peer(3).incarnation };
     assert_eq!(dialler.probe(&address(HostId(2))).await, reached);
-    assert!(matches!(dialler.probe(&address(HostId(9))).await, Probe::Failed(_)));
+    for elsewhere in [HostId(3), HostId(9)] {
+        assert!(matches!(dialler.probe(&address(elsewhere)).await, Probe::Failed(_)));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_copy_of_a_host_at_another_address_neither_takes_part_nor_reports_a_removal() {
+    for (refusal, copy_dials) in [(None, false), (None, true), (Some(IdentityRefusal::Removed), false)] {
+        let network = Network::new();
+        let directory = TempDir::new().unwrap();
+        let (real, _) = start_host(&network, directory.path(), HostId(1), LAN, 1 << 32).await;
+        let registry = Registry::open(&directory.path().join("copy")).unwrap();
+        let copy = Host::start_on(HostId(2), address(HostId(9)), registry, network, BootNonce(9)).await.unwrap();
+        copy.add_host(HostId(1), address(HostId(1))).unwrap();
+        let (reports, refusals) = mpsc::unbounded_channel();
+        let mut members = Vec::new();
+        for (id, host, refusal) in [(1, real, None), (2, copy, refusal)] {
+            let binding = Binding::new(peer(id), address(HostId(id)), Arc::new(Policy(refusal, reports.clone())));
+            members.push(host.group("a", NodeId(id)).await.unwrap().open(binding).await.unwrap());
+        }
+        let (dialler, to) = if copy_dials { (&members[1], 1) } else { (&members[0], 2) };
+        dialler.set_peer(NodeId(to), Some(address(HostId(to))));
+        assert_eq!(events(&*members[0]).await, []);
+        assert!(dialler.connect_failure(NodeId(to)).unwrap().contains("different addresses"));
+        assert!(refusals.is_empty());
+    }
 }
 
 /// Refuses every peer for a reason, or none, and passes on the refusals that it gets.

@@ -109,7 +109,7 @@ impl Operator {
             if let Some(node) = self.world.member(name).node {
                 node.shutdown().await;
             }
-            match self.world.process(self.world.member(name).host).await.host.delete(self.group).await {
+            match self.world.process(self.world.member(name).host).await.host.delete(self.group, id).await {
                 Ok(()) => break,
                 Err(Error::InUse { .. }) => self.world.wait(1..50).await,
                 Err(error) => return self.world.fail(format!("{name:?} can't be deleted: {error:?}")),
