@@ -42,7 +42,7 @@ impl Group {
         self
     }
 
-    /// Starts the member with this group's transport. The events of its task are logged in a span with the field `group`.
+    /// Starts the member with this group's transport. It logs within the span `group`, whose field `name` is the group's.
     ///
     /// # Errors
     /// As [`Builder::start`]. The builder must have the id that [`Host::group`](crate::Host::group) got.
@@ -50,7 +50,7 @@ impl Group {
         let name = self.claim.group.clone();
         let has_metrics = self.has_metrics;
         // At this level, a filter that keeps any of the events also keeps their span.
-        let span = error_span!(parent: None, "raft", group = name);
+        let span = error_span!(parent: None, "group", name);
         let spawn = |task| drop(tokio::spawn(Instrument::in_current_span(task)));
         // A task keeps the claim even if the caller leaves, while another thread still opens the directory.
         let start = tokio::spawn(builder.transport(self).start_with(StdRng::from_os_rng(), spawn).instrument(span));

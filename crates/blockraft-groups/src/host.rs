@@ -10,6 +10,7 @@ use blockraft_types::{BootNonce, Incarnation, NodeId};
 use parking_lot::Mutex;
 use tokio::task::spawn_blocking;
 use tokio_util::sync::CancellationToken;
+use tracing::warn;
 
 use crate::claim::{Claim, SharedHost};
 use crate::error::Error;
@@ -64,7 +65,7 @@ impl Host {
         boot: BootNonce,
     ) -> Result<Self, Error> {
         let own = Peer { node: NodeId(id.0), incarnation: HOST_INCARNATION, boot };
-        let opened = transport.open(Binding::new(own, address.clone(), Arc::new(KeepRunningHost))).await;
+        let opened = transport.open(Binding::new(own, address.clone(), Arc::new(HostPolicy::default()))).await;
         let state = State { own_address: address.to_string(), newest_channel: boot.0, ..State::default() };
         let router = Arc::new(Router { transport: opened.map_err(Error::Transport)?, state: Mutex::new(state) });
         let stop = CancellationToken::new();
@@ -181,17 +182,22 @@ fn parse_host(id: HostId, address: impl fmt::Display) -> Result<PeerAddress, Err
     address.to_string().trim().parse().map_err(|error| Error::Invalid(format!("the address of host {}: {error}", id.0)))
 }
 
-/// Admits every host, since the members check each other. A second process with a running host's id would take the
-/// connections of all its groups, so it is refused if the transport can tell it from a restart.
-#[derive(Debug)]
-struct KeepRunningHost;
+/// Keeps other processes from taking a host's connections, and with them the traffic of all its groups.
+#[derive(Debug, Default)]
+struct HostPolicy {
+    last_refused: Mutex<Option<Peer>>,
+}
 
-impl IdentityPolicy for KeepRunningHost {
-    fn admit(&self, _host: Peer) -> Result<(), IdentityRefusal> {
-        Ok(())
+impl IdentityPolicy for HostPolicy {
+    /// Refuses a plain `RaftNode`. Any host is admitted, since the members check each other.
+    fn admit(&self, peer: Peer) -> Result<(), IdentityRefusal> {
+        if peer.incarnation == HOST_INCARNATION { Ok(()) } else { Err(IdentityRefusal::OtherIncarnation) }
     }
 
-    fn admit_beside(&self, _newcomer: Peer, _running: Peer) -> Result<(), IdentityRefusal> {
+    fn admit_beside(&self, newcomer: Peer, _running: Peer) -> Result<(), IdentityRefusal> {
+        if self.last_refused.lock().replace(newcomer) != Some(newcomer) {
+            warn!(host = newcomer.node.0, "refused_second_process_of_host");
+        }
         Err(IdentityRefusal::Superseded)
     }
 }

@@ -102,7 +102,8 @@ impl Transport for MemberTransport {
         self.with_state(|state, group| {
             let dial = state.members.get(group)?.dials.get(&peer)?;
             match state.hosts.get(&dial.address) {
-                None => Some("no other host has its address: correct it, or call `Host::add_host`".to_owned()),
+                None if dial.address.as_str() == state.own_address => Some("its address is this host's own".to_owned()),
+                None => Some("its address is no known host's: correct it, or call `Host::add_host`".to_owned()),
                 Some(host) if state.links.contains_key(host) => dial.failure.clone(),
                 Some(host) => self.router.transport.connect_failure(*host),
             }

@@ -129,7 +129,7 @@ impl Member {
             }
             Verdict::Accepted(_) => Some("this node doesn't accept its process as that member".to_owned()),
             Verdict::OtherAddress => Some("`Host::start` and `add_host` got different addresses for a host".to_owned()),
-            Verdict::NotRunning => Some("its host doesn't run this group".to_owned()),
+            Verdict::NotRunning => Some("its host hasn't started this group, or has deleted it".to_owned()),
             Verdict::OtherMember(other) => Some(format!("its host runs member {other} of this group")),
             Verdict::Refused(Identity(by), reason) => {
                 self.report_refusal(by, reason);

@@ -312,7 +312,8 @@ impl Storage {
                         open_log(&directory.log_path()).map_err(|error| ErrorKind::Failed.because(what, &*error))?;
                     Opened::new(app, Arc::new(directory), log, new, &origin, schema, limits)
                 };
-                spawn_blocking(open).await.map_err(failed("loading the state"))?
+                let span = tracing::Span::current();
+                spawn_blocking(move || span.in_scope(open)).await.map_err(failed("loading the state"))?
             }
         }
     }

@@ -67,7 +67,8 @@ struct Process {
 
 pub(crate) fn run(arguments: &[String]) -> Result<()> {
     let [id, groups, addresses, directory] = arguments else { bail!("`--host` is only for the benchmark itself") };
-    tracing_subscriber::fmt().with_max_level(tracing::Level::WARN).with_writer(io::stderr).init();
+    let filter = env::var("RUST_LOG").unwrap_or_else(|_| "warn".to_owned());
+    tracing_subscriber::fmt().with_env_filter(filter).with_writer(io::stderr).init();
     let runtime = tokio::runtime::Runtime::new()?;
     let mut process = runtime.block_on(Process::start(id.parse()?, groups.parse()?, addresses, directory))?;
     for request in io::stdin().lines() {

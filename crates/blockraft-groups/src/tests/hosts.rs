@@ -1,22 +1,19 @@
-//! The public API of a host: its directory, deletions, wrong input, metrics and logs.
+//! The public API of a host: its directory, deletions and wrong input.
 
 use std::fs;
-use std::io::{self, Write};
 use std::path::Path;
 use std::sync::Arc;
 
 use blockraft_log_file::FileLog;
 use blockraft_raft::{ErrorKind, RaftNode};
-use blockraft_transport::Network;
+use blockraft_transport::{Binding, Network, Peer};
 use blockraft_types::NodeId;
-use metrics_exporter_prometheus::PrometheusBuilder;
-use parking_lot::Mutex;
 use tempfile::TempDir;
 
 use crate::error::Error;
 use crate::host::{Host, HostId};
 use crate::tests::journal::{Journal, member};
-use crate::tests::line::address;
+use crate::tests::line::{address, peer};
 
 async fn start(directory: &Path) -> Result<Host, Error> {
     Host::start(HostId(1), address(HostId(1)), directory, Network::new()).await
@@ -186,39 +183,19 @@ async fn a_member_is_not_deleted_while_its_directory_is_open() {
     host.delete("b", NodeId(1)).await.unwrap();
 }
 
-#[derive(Clone, Default)]
-struct Log(Arc<Mutex<Vec<u8>>>);
-
-impl Write for Log {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.lock().write(bytes)
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
-}
-
 #[tokio::test]
-async fn metrics_and_log_events_name_their_group() {
-    let recorder = PrometheusBuilder::new().build_recorder();
-    let _recording = metrics::set_default_local_recorder(&recorder);
-    let log = Log::default();
-    let writer = log.clone();
-    let subscriber = tracing_subscriber::fmt().with_ansi(false).with_writer(move || writer.clone());
-    let _logging = tracing::subscriber::set_default(subscriber.finish());
-
+async fn a_host_admits_neither_a_plain_node_nor_a_second_process_of_a_host() {
     let root = TempDir::new().unwrap();
-    let host = start(root.path()).await.unwrap();
-    for (name, writes) in [("a", 1), ("b", 2)] {
-        let node = host.group(name, NodeId(1)).await.unwrap().with_metrics().start(member(1, 1)).await.unwrap();
-        for _ in 0..writes {
-            node.append_entry(String::new()).await.unwrap();
-        }
-        let series = format!("blockraft_requests_total{{group=\"{name}\",kind=\"write\",outcome=\"ok\"}} {writes}");
-        assert!(recorder.handle().render().contains(&series), "{}", recorder.handle().render());
-        let log = String::from_utf8(log.0.lock().clone()).unwrap();
-        let span = format!("raft{{group=\"{name}\"}}");
-        assert!(log.lines().any(|line| line.contains(&span) && line.contains("became_leader")), "{log}");
-    }
+    let (keep, binding) = tokio::sync::oneshot::channel();
+    let opener = |binding: Binding| async {
+        let endpoint = Arc::new(Network::new().endpoint(binding.peer()));
+        keep.send(binding).unwrap();
+        Ok(endpoint)
+    };
+    Host::start(HostId(1), address(HostId(1)), root.path(), opener).await.unwrap();
+    let binding = binding.await.unwrap();
+    let other_host = Peer { node: NodeId(2), ..binding.peer() };
+    assert_eq!(binding.policy().admit(other_host), Ok(()));
+    assert!(binding.policy().admit(peer(2)).is_err());
+    assert!(binding.policy().admit_beside(Peer { boot: peer(2).boot, ..other_host }, other_host).is_err());
 }

@@ -107,8 +107,9 @@ async fn a_failed_dial_says_what_is_wrong() {
         assert_eq!(events(&*dialler).await, []);
         dialler.connect_error(NodeId(to)).unwrap().to_string()
     };
+    assert_eq!(failure(2, 1).await, "its address is this host's own");
     assert!(failure(2, 9).await.contains("`Host::add_host`"));
-    assert_eq!(failure(2, 2).await, "its host doesn't run this group");
+    assert_eq!(failure(2, 2).await, "its host hasn't started this group, or has deleted it");
     let _other = open(&two, "a", 3).await;
     assert_eq!(failure(2, 2).await, "its host runs member 3 of this group");
 

@@ -64,7 +64,8 @@ pub(crate) async fn with_files<T: Send + 'static>(
         return work(files.as_ref());
     }
     let files = Arc::clone(files);
-    tokio::task::spawn_blocking(move || work(files.as_ref())).await.map_err(io::Error::other)?
+    let span = tracing::Span::current();
+    tokio::task::spawn_blocking(move || span.in_scope(|| work(files.as_ref()))).await.map_err(io::Error::other)?
 }
 
 /// `None` for a missing file.
