@@ -17,9 +17,9 @@ mod host;
 #[path = "hundred_groups/usage.rs"]
 mod usage;
 
+use std::env;
 use std::path::Path;
 use std::time::{Duration, Instant};
-use std::{env, thread};
 
 use anyhow::{Context, Result, ensure};
 
@@ -74,7 +74,6 @@ fn single_group(directory: &Path) -> Result<(Option<Usage>, Duration)> {
 }
 
 fn idle_usage(cluster: &Cluster) -> Option<Usage> {
-    thread::sleep(Duration::from_secs(2));
     Usage::measure(&cluster.process_ids(), Duration::from_secs(10))
 }
 

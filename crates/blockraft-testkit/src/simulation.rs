@@ -9,6 +9,7 @@ mod maintenance;
 mod model;
 mod nemesis;
 mod operator;
+mod preferred_leader;
 mod priorities;
 mod process;
 pub(crate) mod report;

@@ -13,6 +13,7 @@ pub(crate) struct Usage {
 
 impl Usage {
     /// Watches the processes for `time`. `None` on another system.
+    #[expect(clippy::disallowed_methods, reason = "the measurement takes a fixed time")]
     pub(crate) fn measure(ids: &[u32], time: Duration) -> Option<Self> {
         let mean = |value: &dyn Fn(u32) -> Option<f64>| {
             ids.iter().map(|id| value(*id)).sum::<Option<f64>>().map(|sum| sum / ids.len() as f64)

@@ -15,7 +15,7 @@ use crate::simulation::maintenance::{compare, snapshot, transfer};
 use crate::simulation::model::Model;
 use crate::simulation::nemesis::make_faults;
 use crate::simulation::operator::Operator;
-use crate::simulation::priorities::{MOVE_TIME_MAX, check_leader_stays, check_preferred_leader};
+use crate::simulation::preferred_leader::{MOVE_TIME_MAX, check_leader_stays, check_preferred_leader};
 use crate::simulation::report::Report;
 use crate::simulation::strain::strain_one_member;
 use crate::simulation::watcher::Judge;
