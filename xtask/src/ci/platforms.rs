@@ -27,7 +27,9 @@ pub(crate) fn check(workspace: &Workspace) -> Result<()> {
     cargo.env("RUSTC_WORKSPACE_WRAPPER", "").env("RUSTFLAGS", "-D warnings");
     cargo.args(["check", "--locked", "--keep-going", "--all-targets", "--target-dir"]).arg(&directory);
     for target in TARGETS {
-        cargo.args(["--target", target]).env(format!("CC_{target}"), &stub).env(format!("AR_{target}"), &stub);
+        // blake3 reads only this spelling, and otherwise needs Microsoft's assembler.
+        let suffix = target.replace('-', "_");
+        cargo.args(["--target", target]).env(format!("CC_{suffix}"), &stub).env(format!("AR_{suffix}"), &stub);
     }
     cargo.args(CRATES.map(|name| format!("--package=blockraft-{name}")));
     process::run_quoted(&mut cargo, Duration::from_secs(60 * 60))

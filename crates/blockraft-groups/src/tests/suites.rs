@@ -69,7 +69,8 @@ fn quic() -> impl Fixture {
 /// Starts each member on a host of its own.
 struct Hosts<F> {
     start_transport: F,
-    hosts: Mutex<Vec<(Host, PeerAddress, Arc<dyn Transport>)>>,
+    /// Each with its own transport.
+    hosts: Mutex<Vec<(Host, Started)>>,
     /// The index of the host with the fixed address.
     fixed: Mutex<Option<usize>>,
     directory: TempDir,
@@ -93,20 +94,20 @@ where
         let directory = self.directory.path().join(id.0.to_string());
         let opened = Arc::clone(&transport);
         let host = Host::start(id, &address, directory, |_: Binding| async { io::Result::Ok(opened) }).await.unwrap();
-        for (index, (other, other_address, other_transport)) in hosts.iter().enumerate() {
-            host.add_host(id_of(index), other_address).unwrap();
+        for (index, (other, started)) in hosts.iter().enumerate() {
+            host.add_host(id_of(index), &started.address).unwrap();
             let is_connected = |peer: &PeerStatus| peer.node.0 == id.0 && peer.connected.is_some();
-            while !other_transport.peers().iter().any(is_connected) {
+            while !started.transport.peers().iter().any(is_connected) {
                 tokio::task::yield_now().await;
             }
             other.add_host(id, &address).unwrap();
         }
-        hosts.push((host, address, transport));
+        hosts.push((host, Started { transport, address }));
         hosts.len() - 1
     }
 
     async fn start_on(&self, index: usize, member: Peer) -> Started {
-        let (host, address, _) = self.hosts.lock().await[index].clone();
+        let (host, Started { address, .. }) = self.hosts.lock().await[index].clone();
         let group = host.group("suite", member.node).await.unwrap();
         let transport = group.open(Binding::new(member, address.clone(), Arc::new(AdmitAll))).await.unwrap();
         Started { transport, address }
