@@ -203,4 +203,4 @@ impl IdentityPolicy for HostPolicy {
 }
 
 /// A host has no data that its peers rely on, so one with a new disk may keep its id.
-const HOST_INCARNATION: Incarnation = Incarnation::from_bytes(*b"blockraft host 1");
+pub(crate) const HOST_INCARNATION: Incarnation = Incarnation::from_bytes(*b"blockraft host 1");

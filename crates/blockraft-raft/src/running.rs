@@ -211,15 +211,17 @@ impl<A: App> Running<A> {
         let earlier = self.transport.peers().into_iter().find(|peer| peer.node == node).and_then(|peer| peer.address);
         self.transport.set_peer(node, Some(address.clone()));
         // The group version may be just about to rise.
-        let (needed, mut too_old) = (|| self.health.versions.group().max(self.common_version()), None);
+        let needed = || self.health.versions.group().max(self.common_version());
+        let mut too_old = None;
+        let mut refusals = 0;
         let inquiry = async {
-            let mut refusals = 0;
             while refusals < OLD_INQUIRIES_MAX {
                 if let Some((peer, version)) = newcomers.recv().await.ok().filter(|(peer, _)| peer.node == node) {
                     if needed() <= version {
                         return Some(peer.incarnation);
                     }
-                    (too_old, refusals) = (too_old.max(Some(version)), refusals + 1);
+                    too_old = too_old.max(Some(version));
+                    refusals += 1;
                 }
             }
             None
@@ -228,6 +230,12 @@ impl<A: App> Running<A> {
         // Another caller may have added the node meanwhile.
         let found = match (heard.or_else(|| self.membership().incarnation(node)), too_old) {
             (Some(incarnation), _) => self.check_address(node, incarnation, address).await.map(|()| incarnation),
+            // Version 0 is never stated, so a few messages without a version prove nothing.
+            (None, Some(0)) if refusals < OLD_INQUIRIES_MAX => Err(ErrorKind::Unavailable.saying(format_args!(
+                "member {node} hasn't stated its application version in time: check that it has version {} or later, and \
+                 repeat the call",
+                needed()
+            ))),
             (None, Some(version)) => Err(ErrorKind::Unsupported.saying(format_args!(
                 "member {node} runs application version {version}, but the group has reached version {}: upgrade it",
                 needed()

@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
 
-use crate::host::{Host, HostId};
+use crate::host::{HOST_INCARNATION, Host, HostId};
 use crate::registry::Registry;
 
 #[derive(Clone, Copy, Debug)]
@@ -90,7 +90,7 @@ pub(crate) async fn start_host(
     speed: Speed,
     boot: u64,
 ) -> (Host, Arc<Line>) {
-    let own = Peer { node: NodeId(id.0), incarnation: Incarnation::from_bytes([0; 16]), boot: BootNonce(boot) };
+    let own = Peer { node: NodeId(id.0), incarnation: HOST_INCARNATION, boot: BootNonce(boot) };
     let faulty = Arc::new(Faulty::new(Arc::new(network.endpoint(own)), Faults::default(), boot));
     let line = Arc::new(Line { faulty, speed: Mutex::new(speed), queues: Mutex::default(), trace: Mutex::default() });
     let transport = Arc::new(Hooked(OverLine(Arc::clone(&line))));

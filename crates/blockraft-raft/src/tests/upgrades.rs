@@ -110,3 +110,16 @@ async fn a_newcomer_below_the_group_version_is_not_added() {
     group[1].add_member(NodeId(2), "host:2").await.unwrap();
     group[2].append_entry(Command::Since(2)).await.unwrap();
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_newcomer_whose_version_does_not_arrive_in_time_is_not_called_outdated() {
+    let mut group = Group::planned(1);
+    group.config.request_timeout = core::time::Duration::from_millis(500);
+    let mut group = deploy_all(group, 2).await;
+    group.traffic.lock().drops = Some(|message| matches!(message, Message::Waiting { .. }));
+    deploy(&mut group, 2, 2).await.unwrap();
+    let error = group[1].add_member(NodeId(2), "host:2").await.unwrap_err();
+    assert_error(&error, ErrorKind::Unavailable, "hasn't stated its application version");
+    group.traffic.lock().drops = None;
+    group[1].add_member(NodeId(2), "host:2").await.unwrap();
+}
