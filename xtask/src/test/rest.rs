@@ -29,6 +29,8 @@ pub(crate) fn check(workspace: &Workspace, runner: &Runner<'_>, seeds: Seeds) ->
     let for_mutations = Selection::find(workspace)?;
     functions.retain(|function| !for_mutations.names().any(|name| *name == function.name));
     functions.retain(|function| !function.file.starts_with(OWN_STEPS));
+    // The step `platforms` compiles the tests for Windows.
+    functions.retain(|function| !function.file.ends_with("tests/windows.rs"));
     let mut errors = overlaps_and_gaps(&fast, &rest, &all, &functions);
     // Other platforms leave some tests out with `cfg`.
     if cfg!(all(target_os = "linux", target_arch = "x86_64")) {
