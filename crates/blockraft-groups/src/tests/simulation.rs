@@ -39,6 +39,12 @@ fn groups_survive_faults_while_they_are_created_moved_and_deleted() {
     }
 }
 
+/// In this run, a member loses the description of a snapshot that its source has dropped.
+#[test]
+fn a_member_catches_up_promptly_when_its_source_has_a_new_snapshot() {
+    assert_eq!(run(319_984_222, None).map(drop), Ok(()));
+}
+
 #[test]
 fn a_seed_gives_the_same_run() {
     assert_eq!(run(3, None), run(3, None));

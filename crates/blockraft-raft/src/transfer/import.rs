@@ -70,8 +70,10 @@ impl<A: App> Import<A> {
     async fn import(&mut self, source: NodeId, transfer: u64) -> io::Result<()> {
         self.clear().await?;
         let (mut fetch, last) = (Fetch { transfer, offset: 0 }, self.running.driver.status().last());
+        let mut first_response = None;
         loop {
             let Some((total, chunk)) = self.fetch(source, fetch, last).await else { return Ok(()) };
+            first_response.get_or_insert_with(|| (total, chunk.clone()));
             fetch.offset += chunk.len() as u64;
             with_files(&self.files, move |files| files.append(RECEIVED, &chunk)).await?;
             if total <= fetch.offset {
@@ -85,7 +87,8 @@ impl<A: App> Import<A> {
             if requests == DESCRIPTION_REQUESTS_MAX {
                 return Err(io::Error::other("the description of the snapshot's types hasn't arrived"));
             }
-            if self.fetch(source, Fetch { transfer, offset: 0 }, last).await.is_none() {
+            // A source that has dropped the snapshot responds with a new one, and will never describe the old one.
+            if self.fetch(source, Fetch { transfer, offset: 0 }, last).await != first_response {
                 return Ok(());
             }
             requests += 1;
@@ -155,7 +158,7 @@ fn verify(files: &dyn Files) -> io::Result<(Applied, u128)> {
 
 const REPEAT_INTERVAL: Duration = Duration::from_millis(250);
 
-/// The transfer then fails and begins again: a source that has dropped the snapshot describes a new one.
+/// The transfer then fails and begins again.
 const DESCRIPTION_REQUESTS_MAX: u32 = 20;
 
 /// Unanswered requests after which a former leader is given up.
