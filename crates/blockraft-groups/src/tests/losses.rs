@@ -134,7 +134,7 @@ async fn a_copy_of_a_host_at_another_address_neither_takes_part_nor_reports_a_re
         copy.add_host(HostId(1), address(HostId(1))).unwrap();
         let (reports, refusals) = mpsc::unbounded_channel();
         let mut members = Vec::new();
-        for (id, host, refusal) in [(1, real, None), (2, copy, refusal)] {
+        for (id, host, refusal) in [(1, &real, None), (2, &copy, refusal)] {
             let binding = Binding::new(peer(id), address(HostId(id)), Arc::new(Policy(refusal, reports.clone())));
             members.push(host.group("a", NodeId(id)).await.unwrap().open(binding).await.unwrap());
         }
@@ -143,6 +143,13 @@ async fn a_copy_of_a_host_at_another_address_neither_takes_part_nor_reports_a_re
         assert_eq!(events(&*members[0]).await, []);
         assert!(dialler.connect_failure(NodeId(to)).unwrap().contains("different addresses"));
         assert!(refusals.is_empty());
+
+        // The operator may also have moved the host, and says so.
+        if refusal.is_none() {
+            real.add_host(HostId(2), address(HostId(9))).unwrap();
+            members[0].set_peer(NodeId(2), Some(address(HostId(9))));
+            assert!(events(&*members[0]).await.ends_with(&[Incoming::Connected(peer(2))]));
+        }
     }
 }
 

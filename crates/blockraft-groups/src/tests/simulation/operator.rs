@@ -109,7 +109,9 @@ impl Operator {
             if let Some(node) = self.world.member(name).node {
                 node.shutdown().await;
             }
-            match self.world.process(self.world.member(name).host).await.host.delete(self.group, id).await {
+            // The handle must be gone before the wait, or it would keep a crashed host's directory locked.
+            let deleted = self.world.process(self.world.member(name).host).await.host.delete(self.group, id).await;
+            match deleted {
                 Ok(()) => break,
                 Err(Error::InUse { .. }) => self.world.wait(1..50).await,
                 Err(error) => return self.world.fail(format!("{name:?} can't be deleted: {error:?}")),
