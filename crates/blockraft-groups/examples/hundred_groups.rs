@@ -45,6 +45,7 @@ fn main() -> Result<()> {
     let elections = elections_beside_heavy_groups(&mut cluster, snapshot_mib)?;
     println!("elections in the other {} groups: {elections}", groups - 2);
 
+    let terms_before_kills = sum_of_terms(&mut cluster)?;
     let mut slowest = Duration::ZERO;
     for id in 1..=3 {
         cluster.ask_all("settle")?;
@@ -52,6 +53,7 @@ fn main() -> Result<()> {
         println!("all groups accept writes {failover:.0?} after the kill of host {id}");
         slowest = slowest.max(failover);
     }
+    ensure!(terms_before_kills < sum_of_terms(&mut cluster)?, "the check doesn't notice the elections after a kill");
     println!("slowest failover: {:.2} times that of a single group", slowest.div_duration_f64(single));
     let (acknowledged, lost) = cluster.count_lost_writes()?;
     println!("lost writes: {lost} of {acknowledged}");
@@ -80,11 +82,7 @@ fn idle_usage(cluster: &Cluster) -> Option<Usage> {
 /// Group 0 gets the snapshot, group 1 the overload, and every other group a write a second at each host.
 fn elections_beside_heavy_groups(cluster: &mut Cluster, snapshot_mib: u64) -> Result<u64> {
     cluster.ask_all("write")?;
-    let elections = |cluster: &mut Cluster| -> Result<Vec<u64>> {
-        let terms = cluster.ask(1, "terms")?;
-        Ok(terms.split(' ').skip(2).map(str::parse).collect::<Result<_, _>>()?)
-    };
-    let before = elections(cluster)?;
+    let before = sum_of_terms(cluster)?;
     let began = Instant::now();
     cluster.ask_all("overload")?;
     cluster.ask(1, &format!("grow {snapshot_mib}"))?;
@@ -95,8 +93,13 @@ fn elections_beside_heavy_groups(cluster: &mut Cluster, snapshot_mib: u64) -> Re
     cluster.ask(1, "add")?;
     println!("a new member has received it after {:.1?}", began.elapsed());
     println!("the overloaded group, by host: {}", cluster.ask_all("relax")?.join("; "));
-    let after = elections(cluster)?;
+    let after = sum_of_terms(cluster)?;
     cluster.ask(1, "grow 0")?;
     cluster.ask_all("snapshot")?;
-    Ok(after.iter().zip(before).map(|(after, before)| after - before).sum())
+    Ok(after - before)
+}
+
+/// Rises with every election in a group other than the first two.
+fn sum_of_terms(cluster: &mut Cluster) -> Result<u64> {
+    Ok(cluster.ask(1, "terms")?.split(' ').skip(2).map(str::parse::<u64>).sum::<Result<_, _>>()?)
 }
