@@ -85,7 +85,8 @@ impl Host {
     /// Connects to the host `id`, or changes its address. A program can pass all hosts, this one included.
     ///
     /// Members are listed with the addresses of their hosts, spelled as in this call and in that host's [`start`](Self::start).
-    /// A host that starts with another address is refused, so a copy of its directory can run elsewhere without effect.
+    /// The members of a host that wasn't added with its address are refused. So a copy of a host's directory has no effect
+    /// if it starts with a new address.
     ///
     /// # Errors
     /// [`Error::Invalid`], also if another host has the address.
@@ -108,7 +109,7 @@ impl Host {
         }
     }
 
-    /// Disconnects from the host `id`, and stops dialling it. That host can still connect to this one.
+    /// Disconnects from the host `id`, stops dialling it, and refuses its members.
     pub fn remove_host(&self, id: HostId) {
         let router = &self.shared.router;
         let mut state = router.state.lock();

@@ -52,7 +52,7 @@ pub(crate) enum Verdict {
     /// The host runs this other member of the group.
     OtherMember(NodeId),
     Refused(Identity, #[serde(with = "RefusalFormat")] IdentityRefusal),
-    /// The hosts disagree about the address of one of them.
+    /// The host doesn't know the dialling host, or they disagree about the address of one of them.
     OtherAddress,
 }
 

@@ -51,16 +51,19 @@ impl Registry {
         // A killed process may have left a rename that a power cut would still undo.
         sync_with_ancestors(&root)?;
         let mut records = BTreeMap::<String, Record>::new();
-        for entry in fs::read_dir(&root)? {
-            let path = entry?.path();
-            let Some((group, kind, id)) = path.file_name().and_then(|name| parse(name.to_str()?)) else { continue };
+        let paths = fs::read_dir(&root)?.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
+        let mut found =
+            Vec::from_iter(paths.iter().filter_map(|path| Some((parse(path.file_name()?.to_str()?)?, path))));
+        // Tombstones come first, since a cancelled start may have created a deleted member's directory again.
+        found.sort_by_key(|((_, kind, _), _)| *kind != DELETED);
+        for ((group, kind, id), path) in found {
             let record = records.entry(group.to_owned()).or_default();
             if kind == DELETED {
                 record.deleted = record.deleted.max(Some(id));
-                if let Err(error) = remove_contents(&path) {
+                if let Err(error) = remove_contents(path) {
                     warn!(directory = %path.display(), %error, "deleted_group_not_emptied");
                 }
-            } else if record.stored.replace(id).is_some() {
+            } else if record.deleted < Some(id) && record.stored.replace(id).is_some() {
                 return Err(io::Error::other(format!("it has two members of the group `{group}`: move one away")));
             }
         }

@@ -84,9 +84,9 @@ impl State {
     pub(crate) fn take_dial(&mut self, host: NodeId, request: DialRequest) -> Option<()> {
         let DialRequest { mut channel, group, from: Identity(from), to, from_address, to_address } = request;
         let link = self.links.get_mut(&host)?;
-        let is_elsewhere = self.hosts.iter().any(|(address, id)| *id == host && address.as_str() != from_address);
+        let is_known = self.hosts.iter().any(|(address, id)| *id == host && address.as_str() == from_address);
         let verdict = match self.members.get_mut(&group) {
-            _ if is_elsewhere || to_address != self.own_address => Verdict::OtherAddress,
+            _ if !is_known || to_address != self.own_address => Verdict::OtherAddress,
             None => Verdict::NotRunning,
             Some(member) if member.own.node != to => Verdict::OtherMember(member.own.node),
             Some(member) if link.channels.contains_key(&channel) => Verdict::Accepted(Identity(member.own)),
@@ -128,7 +128,7 @@ impl Member {
                 None
             }
             Verdict::Accepted(_) => Some("this node doesn't accept its process as that member".to_owned()),
-            Verdict::OtherAddress => Some("`Host::start` and `add_host` got different addresses for a host".to_owned()),
+            Verdict::OtherAddress => Some(OTHER_ADDRESS.to_owned()),
             Verdict::NotRunning => Some("its host hasn't started this group, or has deleted it".to_owned()),
             Verdict::OtherMember(other) => Some(format!("its host runs member {other} of this group")),
             Verdict::Refused(Identity(by), reason) => {
@@ -166,3 +166,5 @@ impl Drop for Member {
         self.queues.bulks.close();
     }
 }
+
+const OTHER_ADDRESS: &str = "its host doesn't know this one, or they use different addresses: call `Host::add_host` on both with those of `Host::start`";

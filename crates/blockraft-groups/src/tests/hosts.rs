@@ -115,6 +115,27 @@ async fn a_start_finishes_an_interrupted_deletion_and_touches_nothing_else() {
     assert!(matches!(host.group("a", NodeId(4)).await, Err(Error::Deleted { deleted: NodeId(5), .. })));
 }
 
+/// A cancelled start can create the directory of a member again after its deletion.
+#[tokio::test]
+async fn the_directory_of_a_deleted_member_is_ignored() {
+    let root = TempDir::new().unwrap();
+    let all = ["a-deleted-1", "a-member-1", "b-deleted-3", "b-member-2", "b-member-3", "b-member-5"];
+    for name in all {
+        fs::create_dir(root.path().join(format!("group-{name}"))).unwrap();
+    }
+    let host = start(root.path()).await.unwrap();
+    assert_eq!(host.groups(), [("b".to_owned(), NodeId(5))]);
+    assert!(matches!(host.group("a", NodeId(1)).await, Err(Error::Deleted { .. })));
+    drop(host.group("a", NodeId(2)).await.unwrap());
+    assert!(all.iter().all(|name| root.path().join(format!("group-{name}")).exists()));
+
+    let two_members = TempDir::new().unwrap();
+    for name in ["group-a-deleted-1", "group-a-member-2", "group-a-member-3"] {
+        fs::create_dir(two_members.path().join(name)).unwrap();
+    }
+    assert!(format!("{:?}", start(two_members.path()).await.unwrap_err()).contains("two members of the group `a`"));
+}
+
 #[tokio::test]
 async fn wrong_input_is_refused_with_advice_and_leaves_no_trace() {
     let root = TempDir::new().unwrap();

@@ -153,6 +153,25 @@ async fn a_copy_of_a_host_at_another_address_neither_takes_part_nor_reports_a_re
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn the_members_of_an_unknown_or_removed_host_are_refused_until_it_is_added() {
+    for id in [HostId(2), HostId(9)] {
+        let network = Network::new();
+        let directory = TempDir::new().unwrap();
+        let (real, _) = start_host(&network, directory.path(), HostId(1), LAN, 1 << 32).await;
+        real.remove_host(HostId(2));
+        let (copy, _) = start_host(&network, directory.path(), id, LAN, 2 << 32).await;
+        let member = open(&real, "a", 1).await;
+        let dialler = open(&copy, "a", 2).await;
+        dialler.set_peer(NodeId(1), Some(address(HostId(1))));
+        assert_eq!(events(&*member).await, []);
+        assert!(dialler.connect_failure(NodeId(1)).unwrap().contains("`Host::add_host`"));
+
+        real.add_host(id, address(id)).unwrap();
+        assert_eq!(events(&*member).await, [Incoming::Connected(peer(2))]);
+    }
+}
+
 /// Refuses every peer for a reason, or none, and passes on the refusals that it gets.
 #[derive(Debug)]
 struct Policy(Option<IdentityRefusal>, mpsc::UnboundedSender<(NodeId, IdentityRefusal)>);
