@@ -45,6 +45,10 @@ impl Eviction {
         self.wanted = self.wanted.max(through);
     }
 
+    pub(crate) const fn wanted(&self) -> LogIndex {
+        self.wanted
+    }
+
     /// The part of the wanted compaction that `floor` allows, unless it is done.
     pub(crate) fn compaction_wanted(&self, compacted: LogIndex, floor: LogIndex) -> Option<LogIndex> {
         Some(self.wanted.min(floor)).filter(|wanted| compacted < *wanted)

@@ -149,6 +149,7 @@ impl<P: Payload> Exchange<P> {
                 self.view.disconnect(peer);
                 self.arrivals.disconnect(peer);
                 self.fetches.disconnected(peer);
+                self.exports.disconnected(peer);
                 self.may_fetch = true;
                 self.disseminate(|puts, round| puts.disconnected(peer, round));
             }

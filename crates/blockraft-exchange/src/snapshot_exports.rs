@@ -6,8 +6,8 @@
 //! a log compacted faster than the receiver reads would require one snapshot after another.
 //!
 //! An export is closed when the receiver is silent for too long (dead or stuck) or when the kept part of the log grows
-//! too large. When space is short, an export is also closed if it keeps deleted blocks from being reclaimed. The receiver
-//! then asks for a newer snapshot and keeps its payloads.
+//! too large. When space is short, an export is also closed if it keeps deleted blocks from being reclaimed, or if it holds
+//! up an eviction after its receiver has disconnected. The receiver then asks for a newer snapshot and keeps its payloads.
 //!
 //! By default, a node closes an export after a minute without progress, or when it retains a million log entries, a
 //! million deleted blocks, or 16 GiB of log and deleted blocks while as many bytes have been put.
@@ -46,6 +46,15 @@ struct Export {
     manifest: Option<Manifest>,
     reading: Reading,
     used_at: u64,
+    /// The receiver has disconnected and not used the export since. It may have stopped, or restarted and forgotten it.
+    is_interrupted: bool,
+}
+
+impl Export {
+    const fn note_request(&mut self, now: u64) {
+        self.used_at = now;
+        self.is_interrupted = false;
+    }
 }
 
 /// The use of the consistent view.
@@ -70,7 +79,7 @@ impl SnapshotExports {
         let known = self.open.iter_mut().find(|(_, export)| export.to == from);
         if let Some((&ticket, export)) = known {
             if export.asked == wanted.ticket {
-                export.used_at = now;
+                export.note_request(now);
                 let opened = export.manifest.clone();
                 out.extend(opened.map(|manifest| told(from, wanted.ticket, tickets.remote(ticket.0), manifest)));
                 return;
@@ -82,11 +91,17 @@ impl SnapshotExports {
         }
         let ticket = ExportTicket(tickets.draw());
         // Pin the log before the view opens, so that no entry after the view can be compacted.
-        let (asked, pinned, kept) = (wanted.ticket, applied, KeptLog::default());
-        self.open.insert(
-            ticket,
-            Export { to: from, asked, pinned, kept, manifest: None, reading: Reading::Idle, used_at: now },
-        );
+        let export = Export {
+            to: from,
+            asked: wanted.ticket,
+            pinned: applied,
+            kept: KeptLog::default(),
+            manifest: None,
+            reading: Reading::Idle,
+            used_at: now,
+            is_interrupted: false,
+        };
+        self.open.insert(ticket, export);
         out.push(Effect::OpenExport { export: ticket });
     }
 
@@ -126,7 +141,7 @@ impl SnapshotExports {
             out.push(Effect::Send { to: from, message: Message::ExportGone(wanted.export) });
             return;
         };
-        export.used_at = now;
+        export.note_request(now);
         // Send one chunk at a time, so that repeated questions cost nothing.
         if export.reading == Reading::Idle {
             export.reading = Reading::Chunk;
@@ -160,7 +175,7 @@ impl SnapshotExports {
         let gone = Effect::Send { to: from, message: Message::ExportGone(needed.export) };
         let Some((ticket, export)) = open else { return out.push(gone) };
         let Some(covered) = export.manifest.as_ref().map(|manifest| manifest.position.index) else { return };
-        export.used_at = now;
+        export.note_request(now);
         if needed.after <= covered {
             return;
         }
@@ -180,6 +195,10 @@ impl SnapshotExports {
         if self.open.get(&ticket).is_some_and(|export| export.to == from) {
             self.close(ticket, out);
         }
+    }
+
+    pub(crate) fn disconnected(&mut self, peer: NodeId) {
+        self.open.values_mut().filter(|export| export.to == peer).for_each(|export| export.is_interrupted = true);
     }
 
     /// Adds to the cost of the applied entry at `index`.
@@ -228,9 +247,7 @@ impl SnapshotExports {
                 || config.pinned_entries_max < applied.since(export.pinned).max(kept.deleted_blocks)
                 || config.pinned_payload_bytes_max < bytes
         };
-        let over: Vec<ExportTicket> =
-            self.open.iter_mut().filter_map(|(ticket, export)| is_over(export).then_some(*ticket)).collect();
-        over.into_iter().for_each(|ticket| self.close(ticket, out));
+        self.close_if(is_over, out);
         if self.open.is_empty() {
             self.unmeasured.clear();
         }
@@ -238,9 +255,12 @@ impl SnapshotExports {
 
     /// Closes the exports that keep the entry at `index` in the log.
     pub(crate) fn close_keeping<P>(&mut self, index: LogIndex, out: &mut Vec<Effect<P>>) {
-        let keeping: Vec<ExportTicket> =
-            self.open.iter().filter(|(_, export)| export.pinned < index).map(|(ticket, _)| *ticket).collect();
-        keeping.into_iter().for_each(|ticket| self.close(ticket, out));
+        self.close_if(|export| export.pinned < index, out);
+    }
+
+    /// As [`close_keeping`](Self::close_keeping), but spares the exports that are in use.
+    pub(crate) fn close_interrupted_keeping<P>(&mut self, index: LogIndex, out: &mut Vec<Effect<P>>) {
+        self.close_if(|export| export.is_interrupted && export.pinned < index, out);
     }
 
     /// The highest index the log may be compacted to.
@@ -250,6 +270,12 @@ impl SnapshotExports {
 
     pub(crate) fn len(&self) -> usize {
         self.open.len()
+    }
+
+    fn close_if<P>(&mut self, is_chosen: impl Fn(&mut Export) -> bool, out: &mut Vec<Effect<P>>) {
+        let chosen: Vec<ExportTicket> =
+            self.open.iter_mut().filter_map(|(ticket, export)| is_chosen(export).then_some(*ticket)).collect();
+        chosen.into_iter().for_each(|ticket| self.close(ticket, out));
     }
 
     fn close<P>(&mut self, ticket: ExportTicket, out: &mut Vec<Effect<P>>) {

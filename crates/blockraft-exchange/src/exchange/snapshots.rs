@@ -79,6 +79,7 @@ impl<P: Payload> Exchange<P> {
         {
             self.exports.close_keeping(delete, &mut self.out);
         }
+        self.exports.close_interrupted_keeping(self.eviction.wanted(), &mut self.out);
         // Count only applied entries: others stay in the log anyway, and may be waiting for the very member receiving
         // the snapshot.
         let written = |pinned| self.log.bytes_between(pinned, self.applied);

@@ -3,6 +3,8 @@
 use blockraft_types::LogIndex;
 
 use super::desk::{B, C, Desk, block, config, deletes, fetches, stores};
+use super::snapshots::giving;
+use crate::message::{ExportNeeded, Message};
 use crate::{Effect, Holder, Input, Named};
 
 /// A follower with block 1 from entry 1, which has applied entry 2.
@@ -40,6 +42,28 @@ fn a_copy_stays_until_the_log_is_compacted_past_the_entry_that_needs_it() {
     assert!(desk.exchange.is_busy_with(&[block(1).name]));
     desk.step(Input::Removed { name: block(1).name, result: Ok(()) });
     assert_eq!(desk.exchange.status().names, 0);
+}
+
+#[test]
+fn an_eviction_closes_an_export_only_if_its_receiver_has_disconnected_and_not_resumed() {
+    for (disconnected, has_resumed, needed, must_close) in
+        [(B, false, 9, true), (B, false, 8, false), (B, true, 9, false), (C, false, 9, false)]
+    {
+        let (mut desk, export, remote) = giving(config());
+        desk.applied(9, &[], &[]);
+        desk.step(Input::PeerDisconnected { peer: disconnected });
+        desk.ticks(1);
+        // A restarted receiver is connected too, but has forgotten the export.
+        desk.step(Input::PeerConnected { peer: disconnected });
+        if has_resumed {
+            let message = Message::ExportNeeded(ExportNeeded { export: remote, after: LogIndex(8) });
+            desk.step(Input::Message { from: B, message });
+        }
+        desk.exchange.want_compaction(LogIndex(needed));
+        desk.ticks(1);
+        assert_eq!(desk.effects().contains(&Effect::CloseExport { export }), must_close);
+        assert_eq!(desk.exchange.compaction_wanted(), Some(LogIndex(if must_close { 9 } else { 8 })));
+    }
 }
 
 #[test]

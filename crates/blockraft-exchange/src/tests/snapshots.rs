@@ -418,7 +418,7 @@ fn a_log_that_grows_by_itself_needs_no_snapshot() {
 }
 
 /// Gives a snapshot of entry 8 to B.
-fn giving(bounds: Config) -> (Desk, ExportTicket, RemoteTicket) {
+pub(super) fn giving(bounds: Config) -> (Desk, ExportTicket, RemoteTicket) {
     let mut desk = Desk::with(ME, bounds);
     desk.applied(7, &[], &[]);
     let wanted = SnapshotWanted { ticket: ticket_of(B, 1), least: LogIndex(5) };
