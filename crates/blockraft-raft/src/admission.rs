@@ -47,6 +47,8 @@ pub(crate) struct Window {
     /// The commands that count against the window now.
     used: usize,
     queued: usize,
+    /// The window is divided among so many batches.
+    batches: usize,
     /// A batch with so many commands takes no further call.
     pub(crate) batch: usize,
     /// A batch may always have so many calls.
@@ -98,6 +100,7 @@ impl Admission {
                 commands,
                 used,
                 queued,
+                batches: BATCHES,
                 batch: tried,
                 calls_min: 1,
                 is_closed,
@@ -124,6 +127,7 @@ impl Admission {
             commands,
             used,
             queued,
+            batches,
             batch: commands.div_ceil(batches).min(tried),
             // Only batches of different sizes reveal a fixed cost.
             calls_min: if self.meter.knows_fixed_cost() { 1 } else { 2 },
@@ -262,9 +266,10 @@ impl Admission {
 impl Window {
     /// Whether a batch may begin with a call of `commands`. A call that exceeds the window is sent alone.
     pub(crate) fn admits(&self, commands: usize) -> bool {
-        // Waiting for space keeps batches from splitting into ever smaller ones. The other batch may have exceeded its
+        // Waiting for space keeps batches from splitting into ever smaller ones. A second batch may have exceeded its
         // size by most of a call, and noise in the cost by an eighth. An odd window needs a slack of at least one.
-        let slack = self.batch.div_ceil(8) + commands.saturating_sub(1);
+        let excess = if 1 < self.batches { commands.saturating_sub(1) } else { 0 };
+        let slack = self.batch.div_ceil(8) + excess;
         let wanted = commands.max(self.queued.min(self.batch.saturating_sub(slack)));
         !self.is_closed && (self.used == 0 || self.used + wanted <= self.commands)
     }

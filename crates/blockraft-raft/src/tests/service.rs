@@ -89,6 +89,16 @@ pub(super) fn a_distant_fast_writer_keeps_a_slower_majority_busy() {
 }
 
 #[test]
+fn a_small_writer_with_one_batch_gets_its_share_beside_a_large_writer() {
+    let mut workload = plain(&[(0.0059, 0.17), (0.0059, 0.0), (0.0059, 0.0), (0.0059, 0.0), (0.0059, 0.83)]);
+    for (member, delay) in workload.members.iter_mut().zip([0.045, 0.029, 0.061, 0.05, 0.064]) {
+        member.fixed = 0.069;
+        member.delay = delay;
+    }
+    assert_served(&Workload { timeout: 3.0, heartbeat: 0.09, call_sizes: vec![9], leader_task: 0.65, ..workload });
+}
+
+#[test]
 fn a_leader_task_excuses_starvation_only_at_a_leader_that_a_quorum_outpaces() {
     let workload = Workload { leader_task: 0.05, ..plain(&[(0.01, 1.0 / 3.0); 3]) };
     let record = run(&workload, &mut StdRng::seed_from_u64(0));
