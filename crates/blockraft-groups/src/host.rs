@@ -85,8 +85,7 @@ impl Host {
     /// Connects to the host `id`, or changes its address. A program can pass all hosts, this one included.
     ///
     /// Members are listed with the addresses of their hosts, spelled as in this call and in that host's [`start`](Self::start).
-    /// The members of a host that wasn't added with its address are refused. So a copy of a host's directory has no effect
-    /// if it starts with a new address.
+    /// The members of a host that wasn't added with its address are refused.
     ///
     /// # Errors
     /// [`Error::Invalid`], also if another host has the address.

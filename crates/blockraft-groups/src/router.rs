@@ -66,7 +66,7 @@ impl Router {
             Incoming::Connected(host) => {
                 let window = Arc::new(Window::new(Arc::clone(&self.transport), host.node));
                 let mut state = self.state.lock();
-                state.links.insert(host.node, Link { window, channels: BTreeMap::new() });
+                state.links.insert(host.node, Link { window, channels: BTreeMap::new(), is_confirmed: Arc::default() });
                 state.dial(None);
             }
             Incoming::Disconnected(host) => drop(self.state.lock().links.remove(&host)),

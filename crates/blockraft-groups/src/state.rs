@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use blockraft_transport::bulk_inbox::BulkInbox;
 use blockraft_transport::connections::{Connections, OpenError};
-use blockraft_transport::{IdentityPolicy, IdentityRefusal, Peer, PeerAddress};
+use blockraft_transport::{IdentityPolicy, IdentityRefusal, Peer, PeerAddress, Probe};
 use blockraft_types::NodeId;
+use tokio::sync::Mutex;
 
 use crate::channel::{Receiver, Sender};
 use crate::message::{ChannelId, DialRequest, Identity, Message, Verdict};
@@ -29,6 +30,8 @@ pub(crate) struct State {
 pub(crate) struct Link {
     pub(crate) window: Arc<Window>,
     pub(crate) channels: BTreeMap<ChannelId, Receiver>,
+    /// Whether the host has responded at its address during this connection. Locked during a probe.
+    pub(crate) is_confirmed: Arc<Mutex<bool>>,
 }
 
 /// Dropping a member closes its transport.
@@ -117,11 +120,28 @@ impl State {
     }
 }
 
+impl Link {
+    /// Starts a probe unless the address is confirmed. Until then, the connection may lead to a copy of the host.
+    fn confirm_address(&self, address: PeerAddress) -> bool {
+        let Ok(mut is_confirmed) = Arc::clone(&self.is_confirmed).try_lock_owned() else { return false };
+        if *is_confirmed {
+            return true;
+        }
+        let window = Arc::clone(&self.window);
+        tokio::spawn(async move {
+            let probe = window.transport.probe(&address).await;
+            *is_confirmed =
+                matches!(probe, Probe::Reached { node, .. } if node == window.host) || probe == Probe::Unsupported;
+        });
+        false
+    }
+}
+
 impl Member {
     /// Does nothing unless the reply is for a pending dial.
     fn take_reply(&mut self, link: &mut Link, channel: ChannelId, verdict: Verdict) {
         let pending = Some((link.window.host, channel));
-        let Some(to) = self.dials.iter().find(|(_, dial)| dial.pending == pending).map(|(to, _)| *to) else { return };
+        let Some((&to, dial)) = self.dials.iter().find(|(_, dial)| dial.pending == pending) else { return };
         let failure = match verdict {
             Verdict::Accepted(Identity(peer)) if peer.node == to && self.policy.admit(peer).is_ok() => {
                 let _another_channel_may_stay = self.open(link, channel, peer, self.own.node);
@@ -132,7 +152,10 @@ impl Member {
             Verdict::NotRunning => Some("its host hasn't started this group, or has deleted it".to_owned()),
             Verdict::OtherMember(other) => Some(format!("its host runs member {other} of this group")),
             Verdict::Refused(Identity(by), reason) => {
-                self.report_refusal(by, reason);
+                // Every dial repeats the refusal.
+                if reason != IdentityRefusal::Removed || link.confirm_address(dial.address.clone()) {
+                    self.report_refusal(by, reason);
+                }
                 Some(reason.connect_failure().to_owned())
             }
         };

@@ -3,16 +3,18 @@
 use core::time::Duration;
 use std::sync::Arc;
 
+use blockraft_transport::hooked::{Hooked, Hooks};
 use blockraft_transport::{
-    Binding, Faults, IdentityPolicy, IdentityRefusal, Incoming, Network, Peer, Probe, Transport, TransportOpener,
+    Binding, ConnectFailure, Faults, IdentityPolicy, IdentityRefusal, Incoming, Network, Peer, PeerAddress, Probe,
+    Transport, TransportOpener,
 };
 use blockraft_types::{BootNonce, NodeId};
 use bytes::Bytes;
 use tempfile::TempDir;
-use tokio::sync::mpsc;
+use tokio::sync::{Mutex, mpsc};
 use tokio::time::timeout;
 
-use crate::host::{Host, HostId};
+use crate::host::{HOST_INCARNATION, Host, HostId};
 use crate::registry::Registry;
 use crate::tests::line::{LAN, address, open, peer, start_host};
 
@@ -172,9 +174,66 @@ async fn the_members_of_an_unknown_or_removed_host_are_refused_until_it_is_added
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_removal_counts_only_if_its_reporter_responds_at_its_address() {
+    let network = Network::new();
+    let directory = TempDir::new().unwrap();
+    let (respond, responses) = mpsc::unbounded_channel();
+    let inner = network.clone();
+    let opener =
+        |binding: Binding| async { Ok(Arc::new(Hooked(Probed(inner.open(binding).await?, Mutex::new(responses))))) };
+    let registry = Registry::open(&directory.path().join("real")).unwrap();
+    let real = Host::start_on(HostId(1), address(HostId(1)), registry, opener, BootNonce(1)).await.unwrap();
+    real.add_host(HostId(2), address(HostId(2))).unwrap();
+    let (reports, mut refusals) = mpsc::unbounded_channel();
+    let start_member = async |host: &Host, id: u64, refusal| {
+        let binding = Binding::new(peer(id), address(HostId(id)), Arc::new(Policy(refusal, reports.clone())));
+        host.group("a", NodeId(id)).await.unwrap().open(binding).await.unwrap()
+    };
+    let reached = |id| Probe::Reached { node: NodeId(id), incarnation: HOST_INCARNATION };
+    let member = start_member(&real, 1, None).await;
+    member.set_peer(NodeId(2), Some(address(HostId(2))));
+
+    let (copy, _) = start_host(&network, &directory.path().join("copy"), HostId(2), LAN, 2 << 32).await;
+    let _recovered = start_member(&copy, 2, Some(IdentityRefusal::Removed)).await;
+    respond.send(Probe::Failed(ConnectFailure::Other("no response".to_owned()))).unwrap();
+    respond.send(reached(3)).unwrap();
+    assert_eq!(events(&*member).await, []);
+    assert!(refusals.is_empty());
+
+    // The original returns, and responds to the probe that the copy's report has started.
+    copy.shutdown().await;
+    let (original, _) = start_host(&network, directory.path(), HostId(2), LAN, 3 << 32).await;
+    assert_eq!(events(&*member).await, []);
+    respond.send(reached(2)).unwrap();
+    assert_eq!(events(&*member).await, []);
+    assert!(refusals.is_empty());
+
+    let _reporter = start_member(&original, 2, Some(IdentityRefusal::Removed)).await;
+    respond.send(reached(2)).unwrap();
+    assert_eq!(events(&*member).await, []);
+    assert_eq!(refusals.try_recv(), Ok((NodeId(2), IdentityRefusal::Removed)));
+}
+
+/// A transport whose probes wait for the test's responses.
+struct Probed(Arc<dyn Transport>, Mutex<mpsc::UnboundedReceiver<Probe>>);
+
+impl Hooks for Probed {
+    fn inner(&self) -> &dyn Transport {
+        &*self.0
+    }
+
+    async fn probe(&self, _address: &PeerAddress) -> Probe {
+        self.1.try_lock().expect("one probe runs at a time").recv().await.unwrap()
+    }
+}
+
 /// Refuses every peer for a reason, or none, and passes on the refusals that it gets.
 #[derive(Debug)]
-struct Policy(Option<IdentityRefusal>, mpsc::UnboundedSender<(NodeId, IdentityRefusal)>);
+pub(super) struct Policy(
+    pub(super) Option<IdentityRefusal>,
+    pub(super) mpsc::UnboundedSender<(NodeId, IdentityRefusal)>,
+);
 
 impl IdentityPolicy for Policy {
     fn admit(&self, _peer: Peer) -> Result<(), IdentityRefusal> {

@@ -1,19 +1,25 @@
 //! The public transport suites, on a group whose hosts talk over each of our transports.
 
+use core::future::Ready;
 use core::time::Duration;
 use std::io;
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use blockraft_transport::suite::{Fixture, Started};
-use blockraft_transport::{AdmitAll, Binding, Network, Peer, PeerAddress, PeerStatus, Transport, TransportOpener};
+use blockraft_transport::{
+    AdmitAll, Binding, IdentityPolicy, IdentityRefusal, Network, Peer, PeerAddress, PeerStatus, Transport,
+    TransportOpener,
+};
 use blockraft_transport_quic::{Authority, QuicConfig, QuicLimits, QuicTransport, ResetKey, Subject};
 use blockraft_types::{ClusterId, NodeId};
 use tempfile::TempDir;
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, mpsc};
+use tokio::time::timeout;
 
 use crate::host::{Host, HostId};
-use crate::tests::line::address;
+use crate::tests::line::{address, peer};
+use crate::tests::losses::Policy;
 
 #[path = "../../../blockraft-transport/examples/tcp_transport.rs"]
 #[expect(unreachable_pub, reason = "it is public where it is a crate of its own")]
@@ -36,6 +42,21 @@ mod tcp {
     }));
 }
 
+/// Only QUIC has a probe, which must confirm the reporter's address.
+#[tokio::test]
+async fn a_removal_is_reported_over_quic() {
+    let fixture = quic();
+    let (reports, mut refusals) = mpsc::unbounded_channel();
+    let mut members = Vec::new();
+    for (id, refusal) in [(1, None), (2, Some(IdentityRefusal::Removed))] {
+        let index = fixture.add_host(peer(id)).await;
+        members.push(fixture.start_on(index, peer(id), Arc::new(Policy(refusal, reports.clone()))).await);
+    }
+    members[0].transport.set_peer(NodeId(2), Some(members[1].address.clone()));
+    let refusal = timeout(Duration::from_secs(60), refusals.recv()).await.unwrap();
+    assert_eq!(refusal, Some((NodeId(2), IdentityRefusal::Removed)));
+}
+
 fn in_process() -> impl Fixture {
     let network = Network::new();
     Hosts::over(move |host: Peer| {
@@ -44,7 +65,7 @@ fn in_process() -> impl Fixture {
     })
 }
 
-fn quic() -> impl Fixture {
+fn quic() -> Hosts<impl Fn(Peer) -> Ready<(Arc<QuicTransport>, PeerAddress)> + Send + Sync> {
     let cluster = ClusterId::from_bytes(rand::random());
     let authority = Authority::generate(cluster).unwrap();
     Hosts::over(move |Peer { node, incarnation, boot }| {
@@ -106,10 +127,10 @@ where
         hosts.len() - 1
     }
 
-    async fn start_on(&self, index: usize, member: Peer) -> Started {
+    async fn start_on(&self, index: usize, member: Peer, policy: Arc<dyn IdentityPolicy>) -> Started {
         let (host, Started { address, .. }) = self.hosts.lock().await[index].clone();
         let group = host.group("suite", member.node).await.unwrap();
-        let transport = group.open(Binding::new(member, address.clone(), Arc::new(AdmitAll))).await.unwrap();
+        let transport = group.open(Binding::new(member, address.clone(), policy)).await.unwrap();
         Started { transport, address }
     }
 }
@@ -126,7 +147,7 @@ where
     T: Transport,
 {
     async fn start(&self, peer: Peer) -> Started {
-        self.start_on(self.add_host(peer).await, peer).await
+        self.start_on(self.add_host(peer).await, peer, Arc::new(AdmitAll)).await
     }
 
     async fn start_at_fixed_address(&self, peer: Peer) -> Option<Started> {
@@ -134,7 +155,7 @@ where
         if fixed.is_none() {
             *fixed = Some(self.add_host(peer).await);
         }
-        Some(self.start_on((*fixed)?, peer).await)
+        Some(self.start_on((*fixed)?, peer, Arc::new(AdmitAll)).await)
     }
 
     async fn sleep(&self, time: Duration) {
