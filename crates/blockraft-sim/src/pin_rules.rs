@@ -166,10 +166,7 @@ impl PinRules<'_> {
                 terms.heir = Some(id);
             }
         }
-        let is_replaceable = pins.all().get(&id).is_some_and(|Pin { request, .. }| {
-            request.name != Label::folders_pin()
-                && (request.name != Label::default() || request.notes != Notes::default())
-        });
+        let is_replaceable = pins.all().get(&id).is_some_and(Pin::is_replaceable);
         if pins.knows_upkeep
             && id != place
             && is_replaceable

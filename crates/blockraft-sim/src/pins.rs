@@ -89,9 +89,9 @@ impl Pins {
         self.all.get_mut(&id).map(|pin| &mut pin.terms)
     }
 
-    /// Whether `old` exists, and no request has cancelled its replacement by `new`.
+    /// Whether `old` exists and is replaceable, and no request has cancelled its replacement by `new`.
     pub(crate) fn may_replace(&self, old: PinId, new: PinId) -> bool {
-        let pin = self.all.get(&old).filter(|pin| pin.phase != PinPhase::Releasing);
+        let pin = self.all.get(&old).filter(|pin| pin.phase != PinPhase::Releasing && pin.is_replaceable());
         pin.is_some_and(|pin| pin.terms.yields_to(new)) && self.is_within(old, self.owner_of(new))
     }
 
@@ -199,5 +199,28 @@ impl Pins {
     /// The pins that a catalog with these rows must show.
     pub(crate) fn pictures(&self, rows: &BTreeMap<Multihash, Row>) -> BTreeMap<PinId, PinPicture> {
         self.all.iter().map(|(id, pin)| (*id, pin.picture(rows, &pin.held | &self.shares.of(*id)))).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use blockraft_blocks::{Codec, HashCode, Multihash};
+    use blockraft_catalog::{Label, Notes, PinId, PinMode, PinRoot, StepLimits, Vertex};
+    use blockraft_types::LogIndex;
+
+    use super::{PinRequest, Pins};
+
+    #[test]
+    fn only_a_pin_with_a_name_or_notes_is_replaced() {
+        let id = |index| PinId { opened: LogIndex(index), number: 0 };
+        let multihash = Multihash::of(HashCode::Sha2_256, b"a block");
+        let root = PinRoot::any(Vertex { multihash, codec: Codec::DAG_CBOR });
+        for name in ["", "site"] {
+            let mut pins = Pins::new(StepLimits::FORMAT);
+            let label = Label::new(name).unwrap();
+            let notes = Notes::default();
+            pins.open(id(1), PinRequest { root, mode: PinMode::Recursive, name: label, notes, owner: None });
+            assert_eq!(pins.may_replace(id(1), id(2)), !name.is_empty());
+        }
     }
 }

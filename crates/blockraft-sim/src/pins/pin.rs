@@ -81,6 +81,12 @@ impl Pin {
         self.held.iter().map(|vertex| vertex.multihash).collect()
     }
 
+    /// The pin of MFS isn't, nor is a pin without name and notes, which all plain requests for its root share.
+    pub(crate) fn is_replaceable(&self) -> bool {
+        let PinRequest { name, notes, .. } = &self.request;
+        *name != Label::folders_pin() && (*name != Label::default() || *notes != Notes::default())
+    }
+
     pub(super) fn wants(&self, vertex: &Vertex) -> bool {
         self.wanted().any(|wanted| wanted == *vertex)
     }
