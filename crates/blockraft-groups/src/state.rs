@@ -190,4 +190,5 @@ impl Drop for Member {
     }
 }
 
-const OTHER_ADDRESS: &str = "its host doesn't know this one, or they use different addresses: call `Host::add_host` on both with those of `Host::start`";
+const OTHER_ADDRESS: &str = "its host hasn't added this one, or they use different addresses: on both hosts, call \
+                             `Host::add_host` with the address that the other one gave to `Host::start`";
