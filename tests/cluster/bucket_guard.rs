@@ -2,12 +2,14 @@
 
 use core::time::Duration;
 
+use blockraft_catalog::table::Table;
 use blockraft_catalog::{Catalog, Label, Reserved};
 use blockraft_node::{BucketError, BucketOperation, Consistency, Node};
 use blockraft_objects::ObjectStore;
 use blockraft_tests::bucket::{Fault, attach, block, put_all, read_all, until};
 use blockraft_tests::{Cluster, PATIENCE, eventually, virtual_time};
 use blockraft_types::{ChainDigest, GroupId, NodeId};
+use tokio::time::timeout;
 
 use crate::bucket::cold;
 use crate::bucket_space::{checkpoint, delete_all};
@@ -21,6 +23,12 @@ async fn plant(cluster: &Cluster, name: &str) -> String {
     let key = key(cluster, name);
     cluster.bucket.objects.put(&key, "bytes".into()).await.expect("the put succeeds");
     key
+}
+
+async fn plant_newer_point(cluster: &Cluster) {
+    let marker = cluster.bucket.objects_in("/cluster").into_keys().next().expect("the prefix has a marker");
+    let point = marker.replace("/cluster", "/points/29990101T000000Z-00000000");
+    cluster.bucket.objects.put(&point, "bytes".into()).await.expect("the put succeeds");
 }
 
 async fn until_reported(node: &Node, text: &str) {
@@ -143,15 +151,59 @@ async fn a_node_that_starts_beside_a_newer_state_changes_nothing_until_that_stat
 async fn the_first_write_waits_for_the_bucket_check_if_only_the_log_has_the_attachment() {
     let (mut cluster, id) = (Cluster::start(1).await, NodeId(1));
     attach(cluster.node(cluster.leader().await)).await;
-    let folder = cluster.bucket.objects_in("/cluster").into_keys().next().expect("the prefix has a marker");
     cluster.crash(id).await;
     let catalog = Catalog::open(cluster.member(id).table.copy(), GroupId(0), ChainDigest::from_bytes([0; 16])).unwrap();
     assert!(catalog.reader().tier().unwrap().value.is_none(), "the crash has undone the attachment");
 
-    let point = folder.replace("/cluster", "/points/29990101T000000Z-00000000");
-    cluster.bucket.objects.put(&point, "bytes".into()).await.unwrap();
+    plant_newer_point(&cluster).await;
     cluster.restart(id).await;
     assert_refuses_writes(cluster.node(id)).await;
+    cluster.stop().await;
+}
+
+#[tokio::test(crate = "virtual_time")]
+async fn the_check_of_an_earlier_attachment_lets_no_write_pass() {
+    let mut cluster = Cluster::start(3).await;
+    let id = cluster.leader().await;
+    attach(cluster.node(id)).await;
+    cluster.member(id).table.flush().unwrap();
+    cluster.node(id).bucket(BucketOperation::Move("s3://bucket/moved".into())).await.unwrap();
+    for id in cluster.ids() {
+        cluster.crash(id).await;
+    }
+    cluster.restart(id).await;
+    let node = cluster.node(id).clone();
+    assert!(!node.is_replaced().await);
+    assert!(node.bucket_status().folder.starts_with("s3://bucket/prefix"), "the crash has undone the move");
+
+    // All addresses lead to the same objects. So the point arrives only now, as if the new address alone had it.
+    plant_newer_point(&cluster).await;
+    for other in cluster.ids().filter(|other| *other != id) {
+        cluster.restart(other).await;
+    }
+    assert!(node.put(block(900)).await.expect_err("the put is refused").to_string().contains("was replaced"));
+    cluster.stop().await;
+}
+
+#[tokio::test(crate = "virtual_time")]
+async fn the_bucket_gets_its_time_to_respond_after_a_late_quorum() {
+    let mut cluster = cold(Cluster::start(3).await, 8).await;
+    for id in cluster.ids() {
+        cluster.crash(id).await;
+    }
+    plant_newer_point(&cluster).await;
+    cluster.bucket.set(cluster.ids(), Some(Fault::Silence));
+    cluster.restart(NodeId(1)).await;
+    let node = cluster.node(NodeId(1)).clone();
+    let mut put = Box::pin(node.put(block(900)));
+    assert!(timeout(Duration::from_secs(4), &mut put).await.is_err(), "the put waits for a quorum");
+
+    cluster.restart(NodeId(2)).await;
+    cluster.restart(NodeId(3)).await;
+    cluster.leader().await;
+    assert!(timeout(Duration::from_secs(1), &mut put).await.is_err(), "the put waits for the bucket");
+    cluster.bucket.set(cluster.ids(), None);
+    assert!(put.await.expect_err("the put is refused").to_string().contains("was replaced"));
     cluster.stop().await;
 }
 

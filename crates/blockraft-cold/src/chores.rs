@@ -1,10 +1,11 @@
 //! The chores of a member, each repeated in rounds.
 
 use core::fmt;
+use core::pin::pin;
 use std::sync::Arc;
 
 use blockraft_catalog::cold::Phase;
-use futures::future::{BoxFuture, FutureExt, join_all, join5, ready};
+use futures::future::{BoxFuture, Either, FutureExt, join_all, join5, ready, select};
 use parking_lot::Mutex;
 use tracing::{info, warn};
 
@@ -88,12 +89,24 @@ impl Chores {
         let (member, known) = (&self.0.member, &self.0.gauge.ownership);
         let _release = InformOnDrop(known);
         loop {
-            // After a crash or an absence, the catalog may lack the record.
-            let is_current = known.is_informed() || member.catch_up().await.is_ok();
+            let is_current = known.is_informed() || self.catch_up_and_check().await.is_ok();
             if is_current && known.read_record(member.rows()).is_ok() {
                 known.mark_informed();
             }
             member.sleep(member.policy().beat * if is_current { IDLE } else { 1 }).await;
+        }
+    }
+
+    /// After a crash or an absence, the catalog may lack the record, or name a bucket that the cluster has left. So the
+    /// member catches up first, and only then does the bucket's time to respond begin.
+    async fn catch_up_and_check(&self) -> Result<(), ColdError> {
+        let member = &self.0.member;
+        member.catch_up().await?;
+        let Some(round) = self.0.round(&[Phase::Attached, Phase::Detaching])? else { return Ok(()) };
+        match select(pin!(round.ensure_checked()), member.sleep(Gauge::FIRST_CHECK_TIMEOUT)).await {
+            Either::Left((Err(error @ (ColdError::Cluster(_) | ColdError::Outdated)), _)) => Err(error),
+            // The watcher reports a failure of the bucket.
+            Either::Left(_) | Either::Right(_) => Ok(()),
         }
     }
 
@@ -107,6 +120,7 @@ impl Chores {
             member.sleep(member.policy().beat * IDLE).await;
         }
         self.0.gauge.ownership.started().await;
+        self.0.gauge.ownership.informed().await;
         join_all([
             self.repeat(PACKING, attached, |state: &mut Packer, round| state.round(round).boxed()),
             self.repeat(checkpoint::CHORE, attached, |state: &mut Checkpointer, round| state.round(round).boxed()),

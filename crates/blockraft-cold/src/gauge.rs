@@ -37,6 +37,11 @@ pub struct Gauge {
 }
 
 impl Gauge {
+    /// How long writes wait for the first check of the bucket. A cluster that starts during a bucket outage must still
+    /// accept them.
+    #[doc(hidden)]
+    pub const FIRST_CHECK_TIMEOUT: Duration = Duration::from_secs(3);
+
     /// Notes that a client reads a block, while `applied` is the last applied entry. The block's copy then stays longer.
     pub fn note_read(&self, name: &Multihash, applied: LogIndex) {
         self.heat.lock().note_read(name, applied);
@@ -132,8 +137,8 @@ impl Gauge {
         (!self.ownership.has_started()).then(|| Box::pin(self.ownership.started()))
     }
 
-    /// Waits until [`replaced_in`](Self::replaced_in) is reliable: a check has succeeded, or the member has caught up with
-    /// what the cluster recorded. `None` afterwards.
+    /// Waits until [`replaced_in`](Self::replaced_in) is reliable: the member has caught up with what the cluster
+    /// recorded, and has then checked the bucket or found it unreachable. `None` afterwards.
     #[doc(hidden)]
     #[must_use]
     pub fn first_result(&self) -> Option<impl Future<Output = ()>> {

@@ -66,6 +66,11 @@ impl Round<'_> {
         }
     }
 
+    /// Checks the prefix, unless the member has a result for this attachment.
+    pub(crate) async fn ensure_checked(&self) -> Result<(), ColdError> {
+        self.ownership(WATCH_BEATS).await.map(drop)
+    }
+
     async fn allow_deletes(&self) -> Result<(), ColdError> {
         self.trust_catalog()?;
         self.ownership(PROOF_BEATS).await?.require_sole()

@@ -36,7 +36,7 @@ pub(crate) struct KnownOwnership(watch::Sender<Known>);
 #[derive(Debug, Default)]
 struct Known {
     has_started: bool,
-    /// Whether a check has succeeded since the start, or the record was read from an up-to-date catalog.
+    /// Whether the member has caught up since the start, read the record, and tried to check the prefix that is in use.
     is_informed: bool,
     /// The attachment in which the catalog marks the cluster as replaced, and the state that was read.
     recorded: (Option<u64>, LogIndex),
@@ -51,7 +51,7 @@ impl KnownOwnership {
     }
 
     pub(crate) fn set(&self, attachment: u64, time: Duration, ownership: Ownership) {
-        self.0.send_modify(|known| (known.last, known.is_informed) = (Some((attachment, time, ownership)), true));
+        self.0.send_modify(|known| known.last = Some((attachment, time, ownership)));
     }
 
     pub(crate) fn forget_result(&self) {

@@ -1,7 +1,7 @@
 //! Refuses writes in a cluster that was replaced, since it could never save them to the bucket.
 //!
-//! After a start, writes wait up to three seconds for the first check of the bucket. If the bucket is unreachable, they
-//! wait only until the member has caught up with the log, and the catalog's record decides.
+//! After a start, writes wait until the member has caught up with the log, and then up to three seconds for a check of
+//! the bucket. If the bucket is unreachable, the catalog's record decides.
 
 use core::time::Duration;
 use std::sync::{Arc, OnceLock, Weak};
@@ -26,7 +26,7 @@ pub(crate) struct Fence {
     replays_attachment: bool,
     /// The end of the wait for the first check of the bucket.
     deadline: OnceLock<Instant>,
-    /// How long a write waits for a node that can neither check the bucket nor catch up.
+    /// How long a write waits for a node that can't catch up.
     request_timeout: Duration,
 }
 
@@ -40,16 +40,17 @@ impl Fence {
         Self { gauge, releases, replays_attachment, deadline: OnceLock::new(), request_timeout }
     }
 
-    /// Fails if the cluster was replaced. Right after a start, this waits briefly until the bucket has been checked. If
-    /// that check fails, it waits until the node has caught up: the cluster may have recorded an earlier result.
+    /// Fails if the cluster was replaced. Right after a start, this waits until the node has caught up and checked the
+    /// bucket. The time of the first attempt to check it doesn't count against the request timeout.
     pub(crate) async fn pass(&self) -> Result<(), WriteError> {
         let refusal = |within, reason| WriteError::NotProposed { within, reason, leader: None };
         self.await_first_check().await;
         if let Some(informed) = self.gauge.first_result()
             && self.may_have_bucket()
+            && Box::pin(timeout(self.request_timeout, runtime::ordered(informed))).await.is_err()
+            && !self.knows_replaced()
         {
-            let waited = Box::pin(timeout(self.request_timeout, runtime::ordered(informed))).await;
-            waited.map_err(|_| refusal(self.request_timeout, Obstacle::NoLeader))?;
+            return Err(refusal(self.request_timeout, Obstacle::NoLeader));
         }
         if self.knows_replaced() { Err(refusal(Duration::ZERO, Obstacle::Replaced)) } else { Ok(()) }
     }
@@ -68,7 +69,7 @@ impl Fence {
         if let Some(checked) = self.gauge.first_check()
             && self.may_have_bucket()
         {
-            let deadline = *self.deadline.get_or_init(|| Instant::now() + FIRST_CHECK_TIMEOUT);
+            let deadline = *self.deadline.get_or_init(|| Instant::now() + Gauge::FIRST_CHECK_TIMEOUT);
             drop(Box::pin(timeout_at(deadline, runtime::ordered(checked))).await);
         }
     }
@@ -106,6 +107,3 @@ pub(crate) fn replays_attachment(rows: &Rows, log: &dyn LogReader, group: GroupI
 }
 
 const READ_BYTES_MAX: u64 = 4 << 20;
-
-/// A cluster that starts during a bucket outage must still accept writes.
-const FIRST_CHECK_TIMEOUT: Duration = Duration::from_secs(3);
