@@ -99,6 +99,18 @@ fn a_small_writer_with_one_batch_gets_its_share_beside_a_large_writer() {
 }
 
 #[test]
+fn a_pause_of_the_only_writer_does_not_pass_for_a_fixed_cost() {
+    let mut workload = plain(&[(0.0056, 0.0), (0.0186, 0.0), (0.0056, 1.0)]);
+    for member in &mut workload.members {
+        member.fixed = 3.8 * member.per_command;
+        member.delay = 0.052;
+    }
+    workload.call_sizes = vec![23, 17, 2];
+    workload.loads = [Load::Double, Load::Half];
+    assert_served(&Workload { timeout: 2.0, heartbeat: 0.06, leader_task: 0.27, ..workload });
+}
+
+#[test]
 fn a_leader_task_excuses_starvation_only_at_a_leader_that_a_quorum_outpaces() {
     let workload = Workload { leader_task: 0.05, ..plain(&[(0.01, 1.0 / 3.0); 3]) };
     let record = run(&workload, &mut StdRng::seed_from_u64(0));
