@@ -186,6 +186,25 @@ async fn the_check_of_an_earlier_attachment_lets_no_write_pass() {
 }
 
 #[tokio::test(crate = "virtual_time")]
+async fn a_check_from_before_the_quorum_lets_no_write_pass() {
+    let mut cluster = cold(Cluster::start(3).await, 8).await;
+    for node in cluster.running() {
+        node.has(*block(0).multihash(), Consistency::Linearizable).await.unwrap();
+    }
+    cluster.member(NodeId(1)).table.flush().unwrap();
+    for id in cluster.ids() {
+        cluster.crash(id).await;
+    }
+    cluster.restart(NodeId(1)).await;
+    assert!(!cluster.node(NodeId(1)).is_replaced().await);
+
+    plant_newer_point(&cluster).await;
+    cluster.restart(NodeId(2)).await;
+    assert_refuses_writes(cluster.node(NodeId(1))).await;
+    cluster.stop().await;
+}
+
+#[tokio::test(crate = "virtual_time")]
 async fn the_bucket_gets_its_time_to_respond_after_a_late_quorum() {
     let mut cluster = cold(Cluster::start(3).await, 8).await;
     for id in cluster.ids() {

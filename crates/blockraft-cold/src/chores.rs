@@ -5,7 +5,7 @@ use core::pin::pin;
 use std::sync::Arc;
 
 use blockraft_catalog::cold::Phase;
-use futures::future::{BoxFuture, Either, FutureExt, join_all, join5, ready, select};
+use futures::future::{BoxFuture, FutureExt, join_all, join5, ready, select};
 use parking_lot::Mutex;
 use tracing::{info, warn};
 
@@ -103,10 +103,13 @@ impl Chores {
         let member = &self.0.member;
         member.catch_up().await?;
         let Some(round) = self.0.round(&[Phase::Attached, Phase::Detaching])? else { return Ok(()) };
-        match select(pin!(round.ensure_checked()), member.sleep(Gauge::FIRST_CHECK_TIMEOUT)).await {
-            Either::Left((Err(error @ (ColdError::Cluster(_) | ColdError::Outdated)), _)) => Err(error),
+        // A check that has found an unknown state waits for a leader, which must not pass for a silent bucket.
+        let timeout = member.sleep(Gauge::FIRST_CHECK_TIMEOUT).then(|()| member.catch_up());
+        let result = select(pin!(round.check_prefix()), timeout).await.factor_first().0;
+        match result {
+            Err(ColdError::Cluster(_) | ColdError::Outdated) => result,
             // The watcher reports a failure of the bucket.
-            Either::Left(_) | Either::Right(_) => Ok(()),
+            _ => Ok(()),
         }
     }
 

@@ -66,9 +66,9 @@ impl Round<'_> {
         }
     }
 
-    /// Checks the prefix, unless the member has a result for this attachment.
-    pub(crate) async fn ensure_checked(&self) -> Result<(), ColdError> {
-        self.ownership(WATCH_BEATS).await.map(drop)
+    /// Checks the prefix, however recent the member's last result is.
+    pub(crate) async fn check_prefix(&self) -> Result<(), ColdError> {
+        self.ownership(0).await.map(drop)
     }
 
     async fn allow_deletes(&self) -> Result<(), ColdError> {

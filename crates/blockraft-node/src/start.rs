@@ -31,7 +31,7 @@ use tokio::sync::{OnceCell, Semaphore, mpsc, watch};
 
 use crate::audit::task::audit;
 use crate::cold::bucket::Bucket;
-use crate::cold::fence::{Fence, replays_attachment};
+use crate::cold::fence::{Fence, starts_with_bucket};
 use crate::cold::host::ColdHost;
 use crate::cold::stop_notice::record_return;
 #[doc(hidden)]
@@ -170,7 +170,7 @@ async fn start_with(
         waiting: Arc::new(Waiting::default()),
         log_holds: LogHolds::default(),
         bucket: Arc::new(Bucket::new(identity.cluster)),
-        replays_attachment: replays_attachment(&assembly.rows, &*log.reader(), group, assembly.log.last.position.index),
+        starts_with_bucket: starts_with_bucket(&assembly.rows, &*log.reader(), group, assembly.log.last.position.index),
         rollback_guard,
         verifier: Verifier::timed_by(Arc::clone(&put_timer)),
         put_timer,
@@ -244,7 +244,7 @@ struct Wiring {
     waiting: Arc<Waiting>,
     log_holds: LogHolds,
     bucket: Arc<Bucket>,
-    replays_attachment: bool,
+    starts_with_bucket: bool,
     rollback_guard: Arc<RollbackGuard>,
     verifier: Verifier,
     put_timer: Arc<PutTimer>,
@@ -330,7 +330,7 @@ impl Wiring {
                 Fence::new(
                     Arc::clone(&self.bucket.gauge),
                     Arc::downgrade(&releases),
-                    self.replays_attachment,
+                    self.starts_with_bucket,
                     limits.request_timeout,
                 ),
                 Arc::clone(self.rollback_guard.removal_fence()),

@@ -22,8 +22,8 @@ pub(crate) struct Fence {
     gauge: Arc<Gauge>,
     /// Leads to the catalog. Weak, because a task with a writer may end a moment after the node.
     releases: Weak<Releases>,
-    /// See [`replays_attachment`].
-    replays_attachment: bool,
+    /// See [`starts_with_bucket`].
+    starts_with_bucket: bool,
     /// The end of the wait for the first check of the bucket.
     deadline: OnceLock<Instant>,
     /// How long a write waits for a node that can't catch up.
@@ -34,25 +34,27 @@ impl Fence {
     pub(crate) const fn new(
         gauge: Arc<Gauge>,
         releases: Weak<Releases>,
-        replays_attachment: bool,
+        starts_with_bucket: bool,
         request_timeout: Duration,
     ) -> Self {
-        Self { gauge, releases, replays_attachment, deadline: OnceLock::new(), request_timeout }
+        Self { gauge, releases, starts_with_bucket, deadline: OnceLock::new(), request_timeout }
     }
 
     /// Fails if the cluster was replaced. Right after a start, this waits until the node has caught up and checked the
     /// bucket. The time of the first attempt to check it doesn't count against the request timeout.
     pub(crate) async fn pass(&self) -> Result<(), WriteError> {
         let refusal = |within, reason| WriteError::NotProposed { within, reason, leader: None };
+        let decide = || if self.knows_replaced() { Err(refusal(Duration::ZERO, Obstacle::Replaced)) } else { Ok(()) };
         self.await_first_check().await;
         if let Some(informed) = self.gauge.first_result()
             && self.may_have_bucket()
-            && Box::pin(timeout(self.request_timeout, runtime::ordered(informed))).await.is_err()
-            && !self.knows_replaced()
         {
-            return Err(refusal(self.request_timeout, Obstacle::NoLeader));
+            // A refusal needs no quorum.
+            decide()?;
+            let waited = Box::pin(timeout(self.request_timeout, runtime::ordered(informed))).await;
+            waited.map_err(|_| refusal(self.request_timeout, Obstacle::NoLeader))?;
         }
-        if self.knows_replaced() { Err(refusal(Duration::ZERO, Obstacle::Replaced)) } else { Ok(()) }
+        decide()
     }
 
     /// See [`Node::is_replaced`](crate::Node::is_replaced). Waits for no quorum.
@@ -79,7 +81,7 @@ impl Fence {
     }
 
     fn may_have_bucket(&self) -> bool {
-        self.replays_attachment || self.attachment().is_some()
+        self.starts_with_bucket || self.attachment().is_some()
     }
 
     fn attachment(&self) -> Option<u64> {
@@ -87,10 +89,11 @@ impl Fence {
     }
 }
 
-/// Whether only the log shows that the cluster has a bucket: after a crash, the catalog may be older than the attachment.
-pub(crate) fn replays_attachment(rows: &Rows, log: &dyn LogReader, group: GroupId, last: LogIndex) -> bool {
+/// Whether the catalog or the log shows a bucket. After a crash, the catalog may be older than the attachment, and it may
+/// pass through a detachment while the log is replayed.
+pub(crate) fn starts_with_bucket(rows: &Rows, log: &dyn LogReader, group: GroupId, last: LogIndex) -> bool {
     if rows.tier().is_ok_and(|tier| tier.value.is_some_and(|tier| tier.is_in_use())) {
-        return false;
+        return true;
     }
     let is_cold = |request: &AnyRequest| matches!(request.command, AnyCommand::Graph(GraphCommand::Cold(_)));
     let mut next = rows.state().position.index.next();
