@@ -20,6 +20,10 @@ pub(crate) struct Backlog {
     unapplied: VecDeque<(LogIndex, Instant)>,
     own: Duration,
     own_cost: Cost,
+    /// The seconds that this member needs for what the majority has applied since this member was last idle, less the
+    /// time that has passed since then.
+    lag_seconds: f64,
+    sampled: Option<Instant>,
     applied: LogIndex,
     members: usize,
     voters: usize,
@@ -51,6 +55,10 @@ struct Majority {
     applied: Option<LogIndex>,
     delay: Duration,
     cost: Cost,
+    /// As `delay`, but this member counts too, as it does for `cost`.
+    delay_with_own: Duration,
+    /// Whether a majority, including this member, has entries to apply.
+    is_busy: bool,
 }
 
 impl Backlog {
@@ -60,6 +68,8 @@ impl Backlog {
             unapplied: VecDeque::new(),
             own: Duration::ZERO,
             own_cost: Cost::default(),
+            lag_seconds: 0.0,
+            sampled: None,
             applied: LogIndex::ZERO,
             members: 1,
             voters: 1,
@@ -83,6 +93,7 @@ impl Backlog {
         self.voters = membership.voters.len();
         self.reports.retain(|node, _| membership.voters.contains_key(node));
         self.update_majority(now);
+        self.update_lag(now);
         core::mem::replace(&mut self.applied, applied) < applied || applied < committed
     }
 
@@ -98,11 +109,26 @@ impl Backlog {
         self.own
     }
 
-    /// The time that this member needs for its backlog. If it is slower than the majority, that is more than its age.
+    /// The time that this member needs for its backlog. If it is slower than the majority, that is more than its age:
+    /// by the whole factor under a steady load, and by less after a burst that the majority has finished.
     pub(crate) fn own_work(&self) -> Duration {
+        let age = self.own.as_secs_f64();
+        let slowness = self.slowness();
+        let work = self.lag_seconds + slowness * self.majority.delay_with_own.as_secs_f64();
+        Duration::try_from_secs_f64(work.min(age * slowness).max(age)).unwrap_or(Duration::MAX)
+    }
+
+    /// This member's time for a command as a multiple of the majority's, and at least one.
+    fn slowness(&self) -> f64 {
         let pace = self.majority.cost.per_command;
-        let slowness = if pace.is_zero() { 1.0 } else { self.own_cost.per_command.div_duration_f64(pace).max(1.0) };
-        Duration::try_from_secs_f64(self.own.as_secs_f64() * slowness).unwrap_or(Duration::MAX)
+        if pace.is_zero() { 1.0 } else { self.own_cost.per_command.div_duration_f64(pace).max(1.0) }
+    }
+
+    fn update_lag(&mut self, now: Instant) {
+        let elapsed = self.sampled.replace(now).map_or(Duration::ZERO, |last| now.saturating_duration_since(last));
+        let inflow = if self.majority.is_busy { self.slowness() } else { 0.0 };
+        let lag = self.lag_seconds + (inflow - 1.0) * elapsed.as_secs_f64();
+        self.lag_seconds = if self.own.is_zero() { 0.0 } else { lag.max(0.0) };
     }
 
     pub(crate) const fn members(&self) -> usize {
@@ -129,7 +155,12 @@ impl Backlog {
         let costs = || self.reports.values().map(|(report, _)| report.cost).chain([self.own_cost]);
         let is_recent = |(_, arrival): &&(BacklogReport, Instant)| now.saturating_duration_since(*arrival) < lifetime;
         let recent = || self.reports.values().filter(is_recent).map(|(report, _)| report);
+        let committed = self.unapplied.back().map_or(self.applied, |(index, _)| *index);
+        let delays = recent().map(|report| report.delay).chain([self.own]);
+        let busy = recent().map(|report| report.applied < committed).chain([!self.unapplied.is_empty()]);
         self.majority = Majority {
+            delay_with_own: self.reached_by_majority(delays).unwrap_or_default(),
+            is_busy: self.reached_by_majority(busy).unwrap_or_default(),
             applied: self.reached_by_majority(recent().map(|report| Reverse(report.applied))).map(|index| index.0),
             delay: self.reached_by_majority(recent().map(|report| report.delay)).unwrap_or_default(),
             cost: Cost {

@@ -85,14 +85,26 @@ pub(crate) fn one_slow_batch_of_a_single_writer_refuses_nothing() {
 
 #[test]
 pub(crate) fn a_slower_member_stops_sending_at_a_younger_backlog() {
-    for (slowness, is_admitted) in [(1, true), (3, false)] {
-        let (mut admission, now) = with_stuck_majority();
-        admission.applied(Apply { time: COMMAND * slowness, own_commands: 0, ..apply(1, 1) }, now);
-        for at in [now, now + TIMEOUT / 4] {
-            admission.sample(Progress { committed: LogIndex(9), applied: LogIndex(1), membership: &trio() }, at);
-        }
-        assert_eq!(admission.window(IDLE, now + TIMEOUT / 4).admits(1), is_admitted, "{slowness}");
+    assert!(admits_behind_backlog(1, stuck()));
+    assert!(!admits_behind_backlog(3, stuck()));
+}
+
+#[test]
+fn a_slower_member_keeps_sending_after_a_burst_that_the_majority_has_finished() {
+    let finished = BacklogReport { applied: LogIndex(9), delay: Duration::ZERO, ..stuck() };
+    assert!(admits_behind_backlog(3, finished));
+}
+
+/// Whether a member sends when the entries up to 9 have waited for a quarter of the timeout, and the others say `report`.
+fn admits_behind_backlog(slowness: u32, report: BacklogReport) -> bool {
+    let (mut admission, now) = with_stuck_majority();
+    admission.applied(Apply { time: COMMAND * slowness, own_commands: 0, ..apply(1, 1) }, now);
+    for at in [now, now + TIMEOUT / 4] {
+        admission.take_report(NodeId(2), report, at);
+        admission.take_report(NodeId(3), report, at);
+        admission.sample(Progress { committed: LogIndex(9), applied: LogIndex(1), membership: &trio() }, at);
     }
+    admission.window(IDLE, now + TIMEOUT / 4).admits(1)
 }
 
 #[test]
