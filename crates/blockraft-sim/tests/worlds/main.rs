@@ -95,8 +95,10 @@ fn no_law_is_broken_in_worlds_with_owners_and_each_takes_the_same_way_twice() {
 
 #[test]
 fn a_default_run_can_have_owners_late_notices_and_a_lingering_leader() {
-    let sum = campaign(35_026, 35_027, Times::Once).run(|_| {});
-    assert_eq!(sum.failures, []);
+    let sums = [168, 35_026].map(|seed| campaign(seed, seed + 1, Times::Once).run(|_| {}));
+    for sum in &sums {
+        assert_eq!(sum.failures, []);
+    }
     for mark in [
         Mark::UploadOverQuota,
         Mark::PinExpired,
@@ -104,7 +106,7 @@ fn a_default_run_can_have_owners_late_notices_and_a_lingering_leader() {
         Mark::DeposedChangedBucket,
         Mark::DeposedChangedPin,
     ] {
-        assert!(0 < sum.marks.count(mark), "{mark:?}");
+        assert!(sums.iter().any(|sum| 0 < sum.marks.count(mark)), "{mark:?}");
     }
 }
 
