@@ -117,7 +117,7 @@ impl<A: TestApp> Nemesis<'_, A> {
     async fn read_doubtful_copies(&self, id: u64) {
         let store = &self.group.stores[&id];
         let mut cids = Vec::from_iter(store.0.lock().repaired_in_place.clone());
-        if store.0.lock().is_swapped_unnoticed {
+        if store.0.lock().may_hide_torn_copies {
             cids.extend(self.processes.borrow()[&id].replica.list(Set::Listed, None));
         }
         self.read_copies(id, &cids).await;

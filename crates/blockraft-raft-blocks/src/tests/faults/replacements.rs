@@ -74,6 +74,16 @@ impl<A: TestApp> Nemesis<'_, A> {
         }
     }
 
+    /// Stops the member `old`, which was removed, and adds a new one.
+    pub(super) async fn add_successor(&mut self, old: u64) {
+        let new = self.group.listed[2] + 1;
+        self.group.crash(old).await;
+        self.group.listed.retain(|id| *id != old);
+        self.equip(new);
+        self.group.listed.push(new);
+        self.take(Step::Add, &Replacement { old, new, voters: self.group.listed.clone() }).await;
+    }
+
     /// The new store is empty, or seeded with a partly damaged copy. It may be too small.
     ///
     /// Returns the files that it brings along for an adoption. The group's past has a put and a delete of each.

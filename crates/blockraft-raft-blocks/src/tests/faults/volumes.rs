@@ -3,9 +3,10 @@
 use blockraft_raft::NodeId;
 use blockraft_testkit::rand::Rng;
 use blockraft_testkit::rand::seq::IteratorRandom;
+use cid::Cid;
 use tokio::time::Instant;
 
-use crate::tests::faults::checks::{has_flushed, number_in};
+use crate::tests::faults::checks::{assert_majority_has, has_flushed, number_in};
 use crate::tests::faults::nemesis::Nemesis;
 use crate::tests::faults::replacements::succeeds;
 use crate::tests::group::{TestApp, assert_says, pass};
@@ -20,6 +21,8 @@ impl<A: TestApp> Nemesis<'_, A> {
     }
 
     /// The group must give up no block, and must put none where the volumes will hide it.
+    ///
+    /// If the logs still have all blocks, the members refill their mount points and accept them. A removal may then succeed.
     pub(super) async fn unmount_all(&mut self) {
         let mut volumes = Vec::new();
         for id in self.group.listed.clone() {
@@ -27,10 +30,14 @@ impl<A: TestApp> Nemesis<'_, A> {
         }
         let id = self.any_member();
         self.run_without_volume(id).await;
-        if self.chance.random() {
-            let node = self.any_node();
-            let removal = async { Ok(node.remove_member(NodeId(id)).await?) };
-            assert!(!succeeds(removal).await, "member {id} was removed while no volume was mounted");
+        if self.chance.random() && self.try_removal(id).await {
+            volumes.retain(|(member, _)| *member != id);
+            self.add_successor(id).await;
+            for (id, volume) in volumes {
+                self.remount(id, volume).await;
+                self.start_stopped().await;
+            }
+            return;
         }
         let returns_alone = self.chance.random_bool(0.3);
         let later = volumes.split_off(if returns_alone { 1 } else { volumes.len() });
@@ -45,6 +52,18 @@ impl<A: TestApp> Nemesis<'_, A> {
         }
     }
 
+    /// Returns whether member `id` was removed, for which the others need all blocks.
+    async fn try_removal(&mut self, id: u64) -> bool {
+        let start = Instant::now();
+        let node = self.any_node();
+        let is_removed = succeeds(async { Ok(node.remove_member(NodeId(id)).await?) }).await;
+        if is_removed {
+            let others = Vec::from_iter(self.group.listed.iter().copied().filter(|other| *other != id));
+            assert_majority_has(&self.processes.borrow(), &others, &self.model.settled(start));
+        }
+        is_removed
+    }
+
     /// Two members exchange their volumes, and keep them.
     pub(super) async fn swap_volumes(&mut self, id: u64) {
         let other = *self.group.listed.iter().filter(|other| **other != id).choose(&mut self.chance).unwrap();
@@ -52,7 +71,7 @@ impl<A: TestApp> Nemesis<'_, A> {
         let first = self.take_volume(id).await;
         let second = self.take_volume(other).await;
         if [&first, &second].iter().all(|store| store.0.lock().owner.is_none()) {
-            [&first, &second].iter().for_each(|store| store.0.lock().is_swapped_unnoticed = true);
+            [&first, &second].iter().for_each(|store| store.0.lock().may_hide_torn_copies = true);
         }
         self.group.stores.insert(id, second);
         self.group.stores.insert(other, first);
@@ -112,6 +131,13 @@ impl<A: TestApp> Nemesis<'_, A> {
         } else {
             self.group.crash(id).await;
             volume.cut_power(|| Fate::Kept);
+        }
+        // An earlier fault may have torn a copy whose put the member has yet to replay.
+        let is_rotten = |file: &Cid| self.rotten.iter().any(|(_, number)| cid(*number).hash() == file.hash());
+        let has_torn_copy =
+            volume.blocks().iter().any(|(file, bytes)| number_in(file, bytes).is_none() && !is_rotten(file));
+        if has_torn_copy && !volume.0.lock().keeps_label {
+            volume.0.lock().may_hide_torn_copies = true;
         }
         self.group.stores.insert(id, volume.blank());
         volume
