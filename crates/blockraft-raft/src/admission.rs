@@ -116,11 +116,12 @@ impl Admission {
         let is_ahead = own_cost.per_command.mul_f64(1.0 + COST_NOISE) < per_command;
         let report_delay = if is_ahead { sample_interval(self.request_timeout) } else { Duration::ZERO };
         // A second batch keeps the group busy while the first travels. It isn't worth a fixed cost of more than an eighth
-        // of its time if other members' batches do that, or if the trip is shorter than that cost. The majority's cost
-        // decides that, since one pause of this member can look like a fixed cost for as long as its batches are alike.
+        // of its time if other members' batches fill the trip, or leave a gap that is shorter than that cost. The majority's
+        // cost decides that, since one pause of this member can look like a fixed cost for as long as its batches are alike.
         let has_others = share < 0.5;
-        let is_nearby = self.travel + report_delay < self.backlog.majority_cost().fixed;
-        let batches = if (has_others || is_nearby) && time / 16 < fixed { 1 } else { BATCHES };
+        let others_work = self.request_timeout.mul_f64(WINDOW * self.meter.others_share(per_command, now));
+        let is_gap_short = self.travel + report_delay < others_work + self.backlog.majority_cost().fixed;
+        let batches = if (has_others || is_gap_short) && time / 16 < fixed { 1 } else { BATCHES };
         let time = if is_ahead { time + self.time_in_transit().mul_f64(share) } else { time };
         let time = time.max(fixed.mul_f64(FIXED_COSTS_MIN * batches as f64));
         let commands = (time.as_secs_f64() / per_command.as_secs_f64()).ceil().min(COMMANDS_MAX) as usize;

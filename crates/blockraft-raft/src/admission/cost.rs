@@ -97,6 +97,11 @@ impl Meter {
         (self.sums.own_commands * seconds_each + idle_share * idle) / (self.sums.commands * seconds_each + idle)
     }
 
+    /// The other members' share of the recent commands. It returns to zero when the group has little to do.
+    pub(crate) fn others_share(&self, per_command: Duration, now: Instant) -> f64 {
+        (1.0 - self.own_share(1.0, per_command, now)).max(0.0)
+    }
+
     /// One slow apply may have waited for a read. Only the second in a row counts in full.
     fn without_outlier(&mut self, commands: f64, seconds: f64) -> f64 {
         if self.updated.is_none() {

@@ -99,6 +99,16 @@ fn a_small_writer_with_one_batch_gets_its_share_beside_a_large_writer() {
 }
 
 #[test]
+fn the_larger_of_two_writers_sends_one_batch_if_the_other_fills_its_trip() {
+    let mut workload = plain(&[(0.0221, 0.58), (0.0619, 0.42), (0.0877, 0.0)]);
+    for (member, delay) in workload.members.iter_mut().zip([0.075, 0.059, 0.065]) {
+        member.fixed = 4.7 * member.per_command;
+        member.delay = delay;
+    }
+    assert_served(&Workload { timeout: 3.0, heartbeat: 0.15, burst_period: Some(1.475), ..workload });
+}
+
+#[test]
 fn a_pause_of_the_only_writer_does_not_pass_for_a_fixed_cost() {
     let mut workload = plain(&[(0.0056, 0.0), (0.0186, 0.0), (0.0056, 1.0)]);
     for member in &mut workload.members {
