@@ -177,9 +177,12 @@ impl Admission {
 
     /// The time that a command must have left to be sent in the next batch. A fresh command always has it.
     pub(crate) fn time_needed(&self, window: &Window, now: Instant) -> Duration {
-        // Other members' batches make the latency vary from round to round. More than double is taken for a pause.
-        let longest = self.latencies.into_iter().max().unwrap_or_default().min(2 * self.latency(now));
-        let latency = if window.has_others { longest } else { self.latency(now) };
+        // Other members' batches make the latency vary from round to round. That counts in proportion to their share, and
+        // in full from one half. More than double is taken for a pause.
+        let median = self.latency(now);
+        let longest = self.latencies.into_iter().max().unwrap_or_default().min(2 * median);
+        let weight = if window.has_others { 1.0 } else { 2.0 * self.meter.others_share(window.per_command, now) };
+        let latency = median + longest.saturating_sub(median).mul_f64(weight.min(1.0));
         let commands = window.used.max(window.commands.min(window.used + window.queued.min(window.batch)));
         let work = window.per_command.saturating_mul(commands.try_into().unwrap_or(u32::MAX));
         let needed = latency.mul_f64(LATENCY_MARGIN).max(work.min(self.request_timeout).mul_f64(WORK_MARGIN));

@@ -72,15 +72,25 @@ pub(crate) fn joined_commits_take_a_quarter_of_the_timeout() {
 
 #[test]
 pub(crate) fn one_slow_batch_of_a_single_writer_refuses_nothing() {
+    assert!(time_needed_after_slow_batch(900) < Duration::from_millis(400));
+}
+
+#[test]
+fn the_larger_of_two_writers_expects_a_slow_batch_again() {
+    assert!(Duration::from_millis(500) < time_needed_after_slow_batch(540));
+}
+
+/// Two batches took 200 ms and the last 400 ms, at a member that sent `own_commands` of 900.
+fn time_needed_after_slow_batch(own_commands: usize) -> Duration {
     let mut now = Instant::now();
     let mut admission = Admission::new(TIMEOUT);
-    admission.applied(apply(900, 1), now);
+    admission.applied(Apply { own_commands, ..apply(900, 1) }, now);
     for milliseconds in [200, 200, 400] {
         let began = now;
         now += Duration::from_millis(milliseconds);
         admission.answered(began, now);
     }
-    assert!(admission.time_needed(&admission.window(IDLE, now), now) < Duration::from_millis(400));
+    admission.time_needed(&admission.window(IDLE, now), now)
 }
 
 #[test]
