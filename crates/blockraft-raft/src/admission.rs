@@ -26,7 +26,7 @@ pub(crate) struct Admission {
     /// The commands that this member has sent and applied, but a majority hasn't applied, by their entries.
     ahead: VecDeque<(LogIndex, usize)>,
     ahead_commands: usize,
-    /// How long the newest batches took. Predictions follow the median, so that one pause or election refuses nothing.
+    /// How long the newest batches took. A single writer expects the median, so that one pause or election refuses nothing.
     latencies: [Duration; 3],
     answered: Option<Instant>,
     began: Option<Instant>,
@@ -116,8 +116,8 @@ impl Admission {
         let is_ahead = own_cost.per_command.mul_f64(1.0 + COST_NOISE) < per_command;
         let report_delay = if is_ahead { sample_interval(self.request_timeout) } else { Duration::ZERO };
         // A second batch keeps the group busy while the first travels. It isn't worth a fixed cost of more than an eighth
-        // of its time if other members' batches fill the trip, or leave a gap that is shorter than that cost. The majority's
-        // cost decides that, since one pause of this member can look like a fixed cost for as long as its batches are alike.
+        // of its time if other members' batches fill the trip, or leave a gap that is shorter than that cost. The gap is compared
+        // with the majority's cost, since one pause of this member can look like a fixed cost while its batches are alike.
         let has_others = share < 0.5;
         let others_work = self.request_timeout.mul_f64(WINDOW * self.meter.others_share(per_command, now));
         let is_gap_short = self.travel + report_delay < others_work + self.backlog.majority_cost().fixed;
