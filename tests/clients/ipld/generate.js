@@ -53,7 +53,7 @@ function integer () {
 function float () {
   const number = pick([
     () => new DataView(bytes(8).buffer).getFloat64(0),
-    () => (random() - 0.5) * 10 ** (below(50) - 25),
+    () => (random() - 0.5) * Number(`1e${below(50) - 25}`), // `**` rounds differently between releases of Node.js.
     () => below(1000) / 8
   ])()
   // JavaScript has no floats without a fraction: such numbers would be written as integers.

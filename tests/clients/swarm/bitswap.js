@@ -32,7 +32,7 @@ function values(message, tag) {
 
 export async function* messages(stream) {
   let [chunks, length, needed] = [[], 0, 1]
-  for await (const chunk of stream.source) {
+  for await (const chunk of stream) {
     chunks.push(chunk.subarray())
     length += chunk.byteLength
     while (needed <= length) {

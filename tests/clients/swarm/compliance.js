@@ -5,17 +5,27 @@
 // file SPECIFICATION, and without the file they are left out. The suite's reports go to the working folder.
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
-import { register } from 'node:module'
+import { registerHooks } from 'node:module'
 import { isAbsolute, resolve } from 'node:path'
+import util from 'node:util'
 
 import { CID } from 'multiformats/cid'
 import { sha256 } from 'multiformats/hashes/sha2'
 
+import { replacing } from './compliance-paths.js'
+
 const [api, token, specification] = process.argv.slice(2)
 
-register('./compliance-paths.js', import.meta.url, {
-  data: { specLocation: resolve(specification ?? 'no-specification'), docsDir: resolve('reports') }
+// The suite builds its schemas with an old `enjoi`, which calls these functions. Node.js has removed or deprecated them.
+Object.assign(util, {
+  isArray: Array.isArray,
+  isFunction: (value) => typeof value === 'function',
+  isNumber: (value) => typeof value === 'number',
+  isObject: (value) => typeof value === 'object' && value !== null,
+  isUndefined: (value) => value === undefined
 })
+
+registerHooks(replacing({ specLocation: resolve(specification ?? 'no-specification'), docsDir: resolve('reports') }))
 const suite = (file) => import(`./node_modules/@ipfs-shipyard/pinning-service-compliance/dist/src/${file}`)
 const { specLocation } = await suite('utils/constants.js')
 assert.ok(isAbsolute(specLocation), 'the suite would download the specification')

@@ -3,28 +3,24 @@
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 
-import { bitswap } from '@helia/block-brokers'
-import { libp2pRouting } from '@helia/routers'
+import { withBitswap } from '@helia/bitswap'
+import { withLibp2pLight } from '@helia/libp2p/light'
 import { unixfs } from '@helia/unixfs'
-import { Helia } from '@helia/utils'
 import { kadDHT, passthroughMapper } from '@libp2p/kad-dht'
 import { ping } from '@libp2p/ping'
 import { multiaddr } from '@multiformats/multiaddr'
-import { MemoryBlockstore } from 'blockstore-core'
-import { MemoryDatastore } from 'datastore-core'
+import { createHeliaLight } from 'helia'
 import { CID } from 'multiformats/cid'
 
-import { peer } from './peer.js'
+import { peerConfig } from './peer.js'
 
 const [bootstrap, nodes, ...files] = process.argv.slice(2)
 
-// The package `helia` adds public bootstrap peers, routers and gateways to this class.
+// Don't use `createHelia` or `withLibp2p`: they add public bootstrap peers, routers and gateways.
 async function read(address, services) {
-  const libp2p = await peer({ services })
-  const stores = { blockstore: new MemoryBlockstore(), datastore: new MemoryDatastore() }
-  const helia = new Helia({ libp2p, ...stores, blockBrokers: [bitswap()], routers: [libp2pRouting(libp2p)] })
+  const helia = withBitswap(withLibp2pLight(createHeliaLight(), peerConfig({ services })))
   await helia.start()
-  await libp2p.dial(multiaddr(address))
+  await helia.libp2p.dial(multiaddr(address))
   for (const [cid, digest] of files.map((file) => file.split('='))) {
     const hash = createHash('sha256')
     for await (const bytes of unixfs(helia).cat(CID.parse(cid), { signal: AbortSignal.timeout(60_000) })) {
@@ -33,7 +29,6 @@ async function read(address, services) {
     assert.equal(hash.digest('hex'), digest, `${cid} has other bytes`)
   }
   await helia.stop()
-  await libp2p.stop()
 }
 
 for (const [place, address] of nodes.split(',').entries()) {

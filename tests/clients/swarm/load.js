@@ -24,16 +24,23 @@ let isReading = true
 async function speaker(take, options) {
   const libp2p = await peer(options)
   const failed = (stream) => (error) => stream.abort(error)
-  await libp2p.handle(PROTOCOL, ({ stream }) => void take(stream).catch(failed(stream)), { maxInboundStreams: 1024 })
+  await libp2p.handle(PROTOCOL, (stream) => void take(stream).catch(failed(stream)), { maxInboundStreams: 1024 })
   await libp2p.dial(multiaddr(address))
-  const send = async (chunks) => (await libp2p.dialProtocol(multiaddr(address), PROTOCOL)).sink(chunks)
+  const send = async (chunks) => {
+    const stream = await libp2p.dialProtocol(multiaddr(address), PROTOCOL)
+    for (const chunk of chunks) if (!stream.send(chunk)) await stream.onDrain()
+    await stream.close()
+  }
   return { libp2p, send }
 }
 
-// Wants every block, and reads nothing from the node's stream.
+// Wants every block, and reads nothing from the node's stream. Only a paused stream applies backpressure.
 async function stall() {
   const answered = Promise.withResolvers()
-  const { send } = await speaker(async () => answered.resolve())
+  const { send } = await speaker(async (stream) => {
+    stream.pause()
+    answered.resolve()
+  })
   await send([wants(cids)])
   await answered.promise
 }
