@@ -81,7 +81,7 @@ impl Tracking {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Grave {
     /// The segments with dead records. Without any, the grave has no row.
-    pub(crate) segments: SmallVec<[u64; 2]>,
+    pub(crate) segments: SmallVec<u64, 2>,
     /// The segment that got the block's latest tombstone. `None` if `segments` is empty.
     pub(crate) tombstone: Option<u64>,
 }

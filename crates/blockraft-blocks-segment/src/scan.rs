@@ -170,10 +170,10 @@ fn next_header(file: &dyn DiskFile, mark: Mark, from: u64, file_bytes: u64) -> i
     let mut window_from = from;
     while window_from < file_bytes {
         let read = read_or_zero(file, &mut window, window_from)?;
-        let places = window.get(..read).unwrap_or_default().chunks_exact(ALIGNMENT as usize);
-        for (place, bytes) in places.enumerate() {
+        let (places, _) = window.get(..read).unwrap_or_default().as_chunks::<{ ALIGNMENT as usize }>();
+        for (place, bytes) in places.iter().enumerate() {
             let offset = window_from + place as u64 * ALIGNMENT;
-            if bytes == mark.0 && header_at(file, mark, offset)?.is_some() {
+            if *bytes == mark.0 && header_at(file, mark, offset)?.is_some() {
                 return Ok(offset);
             }
         }

@@ -22,7 +22,7 @@ use std::sync::Arc;
 
 use blockraft_blocks::{Block, HashCode};
 use rand_xoshiro::SplitMix64;
-use rand_xoshiro::rand_core::{RngCore, SeedableRng};
+use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
 use crate::{MemoryDisk, MemoryTable, OpenError, Options, Segments};
 

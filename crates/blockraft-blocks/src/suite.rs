@@ -37,7 +37,7 @@ use async_trait::async_trait;
 use futures::FutureExt;
 use futures::future::{join, join_all};
 use rand_xoshiro::SplitMix64;
-use rand_xoshiro::rand_core::{RngCore, SeedableRng};
+use rand_xoshiro::rand_core::{Rng, SeedableRng};
 use thiserror::Error;
 
 use crate::block::Block;

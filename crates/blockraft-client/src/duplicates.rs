@@ -47,7 +47,7 @@ impl Duplicates {
     /// Whether the client should ask for the blocks of a put before sending their `bytes`.
     pub(crate) fn are_worth_a_question(&self, bytes: usize) -> bool {
         let count_down = |skips: &AtomicU32| {
-            skips.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |skips| skips.checked_sub(1)).is_err()
+            skips.try_update(Ordering::Relaxed, Ordering::Relaxed, |skips| skips.checked_sub(1)).is_err()
         };
         if self.are_likely.load(Ordering::Relaxed) {
             count_down(&self.unasked)

@@ -52,7 +52,7 @@ pub(crate) struct Dissemination<P> {
 struct Transfer<P> {
     payload: P,
     /// In ascending order.
-    puts: SmallVec<[PutId; 1]>,
+    puts: SmallVec<PutId, 1>,
     spread: Spread,
     /// Whether all of `puts` were reported as ready.
     is_ready: bool,
@@ -417,7 +417,7 @@ impl<P: Payload> Dissemination<P> {
             return;
         }
         let length = transfer.payload.length();
-        let mut to_push = SmallVec::<[NodeId; 6]>::new();
+        let mut to_push = SmallVec::<NodeId, 6>::new();
         for &peer in round.view.targets() {
             if transfer.spread.holds(peer) || transfer.spread.ask(peer).is_some() {
                 continue;

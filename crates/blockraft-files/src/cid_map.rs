@@ -127,7 +127,7 @@ impl Table {
         loop {
             let start = bucket * BUCKET_BYTES as u64;
             self.file.read_at(start, &mut slots)?;
-            for (offset, slot) in (start..).step_by(SLOT_BYTES).zip(slots.chunks_exact(SLOT_BYTES)) {
+            for (offset, slot) in (start..).step_by(SLOT_BYTES).zip(slots.as_chunks::<SLOT_BYTES>().0) {
                 if slot.starts_with(key) {
                     return Ok((offset, slot.last_chunk().copied().map(u64::from_le_bytes)));
                 }

@@ -87,6 +87,7 @@ fn read(certificate: &str, key: &str) -> Result<Shown, TlsError> {
         Some(parsed.validity().not_after.timestamp())
     });
     let key = PrivateKeyDer::from_pem_slice(key.as_bytes()).map_err(TlsError::Key)?;
+    #[expect(deprecated, reason = "the IPFS node uses ring, although it has no post-quantum key exchange")]
     let builder = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()));
     // By default, nginx before 1.23.4 offers its upstreams at most TLS 1.2.
     let builder = builder.with_protocol_versions(&[&TLS13, &TLS12])?.with_no_client_auth();

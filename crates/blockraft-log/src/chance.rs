@@ -1,7 +1,7 @@
 //! Numbers drawn from a seed (SplitMix64), for faults and random tests that can be replayed.
 
 use rand_xoshiro::SplitMix64;
-use rand_xoshiro::rand_core::{RngCore, SeedableRng};
+use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
 /// A stream of numbers that depends only on the seed, on every machine and for ever.
 #[derive(Debug)]

@@ -54,6 +54,7 @@ impl Connection {
         server: Server,
     ) -> Result<Self, ObjectError> {
         // An error means that the process has a provider already.
+        #[expect(deprecated, reason = "the IPFS node uses ring, although it has no post-quantum key exchange")]
         let _ = rustls::crypto::ring::default_provider().install_default();
         // Plain HTTP must not depend on the system's certificates.
         let roots = match endpoint.scheme() {

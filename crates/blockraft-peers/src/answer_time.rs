@@ -15,7 +15,7 @@ impl AnswerTime {
         let seen = u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
         // A concurrent change is counted by the retry.
         let faded = |micros: u64| micros - micros.div_ceil(FADING);
-        let _ = self.micros.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |micros| Some(seen.max(faded(micros))));
+        let _ = self.micros.try_update(Ordering::Relaxed, Ordering::Relaxed, |micros| Some(seen.max(faded(micros))));
     }
 
     /// The time after which an answer is late.

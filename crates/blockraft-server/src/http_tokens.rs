@@ -99,7 +99,6 @@ async fn store(client: &Client, name: &TokenName, (token, text): (Token, String)
 }
 
 /// All tokens in the order of their names. The stream goes on after [`HttpTokenError::Foreign`].
-#[must_use]
 pub fn list(client: &Client) -> BoxStream<'_, Result<ListedToken, HttpTokenError>> {
     let pages = stream::try_unfold(Some(None::<String>), move |next| async move {
         let Some(after) = next else { return Ok::<_, HttpTokenError>(None) };

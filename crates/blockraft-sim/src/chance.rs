@@ -1,7 +1,7 @@
 //! The random numbers of a run: a separate sequence for every purpose, all from a single seed.
 
 use rand_xoshiro::SplitMix64;
-use rand_xoshiro::rand_core::{RngCore, SeedableRng};
+use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
 /// SplitMix64 (Steele, Lea and Flood 2014).
 ///

@@ -1,5 +1,10 @@
 //! The task that owns libp2p's swarm: listeners, dials and connections.
 
+#![expect(
+    unreachable_code,
+    reason = "libp2p's derive macro wraps the events of the limits, whose type is `Infallible`"
+)]
+
 use core::cmp::Reverse;
 use core::sync::atomic::Ordering;
 use core::time::Duration;

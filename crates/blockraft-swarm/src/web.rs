@@ -117,6 +117,7 @@ impl Web {
         }
         let has_tls = url.scheme() == "https";
         let build = move || {
+            #[expect(deprecated, reason = "the IPFS node uses ring, although it has no post-quantum key exchange")]
             let _has_default_already = rustls::crypto::ring::default_provider().install_default();
             // In HTTP/2, an unread CAR file would use up the window of the other requests.
             let mut client = Client::builder().http1_only().redirect(Policy::none()).user_agent(AGENT);

@@ -244,12 +244,12 @@ fn unread(source: rocksdb::Error) -> ReadError {
     ReadError { source: source.into() }
 }
 
-fn prefixed(prefix: Option<u8>, key: &[u8]) -> SmallVec<[u8; KEY_BYTES]> {
+fn prefixed(prefix: Option<u8>, key: &[u8]) -> SmallVec<u8, KEY_BYTES> {
     let mut prefixed = SmallVec::new();
     if let Some(prefix) = prefix {
         prefixed.push(prefix);
     }
-    prefixed.extend_from_slice(key);
+    prefixed.extend_from_slice_copy(key);
     prefixed
 }
 

@@ -8,9 +8,9 @@ pub(crate) use aws_lc_rs::{digest, hkdf, hmac, signature};
 pub(crate) use ring::{digest, hkdf, hmac, signature};
 use rustls::crypto::CryptoProvider;
 #[cfg(all(feature = "aws-lc-rs", not(feature = "ring")))]
-use rustls::crypto::aws_lc_rs::{cipher_suite, default_provider, kx_group};
+use rustls::crypto::aws_lc_rs::{self as library, cipher_suite, kx_group};
 #[cfg(feature = "ring")]
-use rustls::crypto::ring::{cipher_suite, default_provider, kx_group};
+use rustls::crypto::ring::{self as library, cipher_suite, kx_group};
 
 #[cfg(not(any(feature = "ring", feature = "aws-lc-rs")))]
 compile_error!("blockraft-transport-quic needs one of its features `ring` and `aws-lc-rs`");
@@ -25,5 +25,7 @@ pub(crate) fn provider() -> Arc<CryptoProvider> {
         cipher_suite::TLS13_CHACHA20_POLY1305_SHA256,
     ];
     let kx_groups = vec![kx_group::X25519, kx_group::SECP256R1, kx_group::SECP384R1];
-    Arc::new(CryptoProvider { cipher_suites, kx_groups, ..default_provider() })
+    #[cfg_attr(feature = "ring", expect(deprecated, reason = "ring has no post-quantum key exchange"))]
+    let defaults = library::default_provider();
+    Arc::new(CryptoProvider { cipher_suites, kx_groups, ..defaults })
 }

@@ -3,7 +3,7 @@
 use std::panic::{self, AssertUnwindSafe};
 
 use rand_xoshiro::SplitMix64;
-use rand_xoshiro::rand_core::{RngCore, SeedableRng};
+use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
 use crate::size;
 

@@ -3,7 +3,6 @@ use blockraft_raft::{MemoryStorage, Network, NodeId, RaftConfig, RaftNode};
 use blockraft_raft_blocks::{Block, Blocks, Command, HashCode, MemoryStore};
 
 #[tokio::main]
-#[expect(clippy::print_stdout, reason = "an example shows its result")]
 async fn main() -> Result<(), blockraft_raft::Error> {
     let (network, mut nodes) = (Network::new(), Vec::new());
     for id in 1..=3 {

@@ -2,7 +2,6 @@
 //!
 //! Run it with `cargo run -p blockraft-driver --example counter`.
 #![allow(deprecated, reason = "the example is as it was released")]
-#![expect(clippy::print_stdout, reason = "an example speaks to its reader")]
 
 use std::error::Error;
 use std::sync::Arc;

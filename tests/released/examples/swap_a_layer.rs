@@ -3,7 +3,6 @@
 //! Run it with `cargo run -p blockraft-node --example swap_a_layer`. The store is 40 lines around the one in memory;
 //! the public suite says whether it keeps the promises of the seam, and a node runs on it. Log, transport and catalog
 //! table are swapped in the same way, each with a suite of its own.
-#![expect(clippy::print_stdout, reason = "an example speaks to its reader")]
 
 use std::error::Error;
 use std::sync::Arc;

@@ -2,7 +2,6 @@
 //!
 //! Run it with `cargo run -p blockraft-node --example three_nodes`. Everything is in memory; for a cluster that keeps
 //! what it is given, swap the parts in `start`: log and catalog by RocksDB, blocks by segments, the network by QUIC.
-#![expect(clippy::print_stdout, reason = "an example speaks to its reader")]
 
 use std::error::Error;
 use std::sync::Arc;

@@ -3,8 +3,6 @@
 //! The certificates of the clusters expire in December 2031. By then the authority in each cluster's folder has to
 //! issue new ones.
 
-#![expect(clippy::unwrap_used, reason = "in a test, a panic is how a claim fails")]
-
 mod archive;
 mod cid_blocks;
 mod cluster;

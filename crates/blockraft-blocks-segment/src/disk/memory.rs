@@ -12,7 +12,7 @@ use std::sync::Arc;
 use blockraft_platform::Errno;
 use parking_lot::Mutex;
 use rand_xoshiro::SplitMix64;
-use rand_xoshiro::rand_core::{RngCore, SeedableRng};
+use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
 use super::seam::{Disk, DiskFile};
 

@@ -93,12 +93,12 @@ impl RecordHeader {
     /// Appends the encoded header, for `offset` in the segment with this mark.
     pub fn encode(&self, mark: Mark, offset: u64, out: &mut Vec<u8>) {
         let multihash = self.kind.multihash_bytes();
-        let mut covered = SmallVec::<[u8; HEADER_BYTES_MAX]>::new();
-        covered.extend_from_slice(&[self.kind.code(), multihash.len() as u8, 0, 0]);
-        covered.extend_from_slice(&self.length.to_le_bytes());
-        covered.extend_from_slice(&self.body_crc.to_le_bytes());
-        covered.extend_from_slice(&self.synced.to_le_bytes());
-        covered.extend_from_slice(multihash);
+        let mut covered = SmallVec::<u8, HEADER_BYTES_MAX>::new();
+        covered.extend_from_slice_copy(&[self.kind.code(), multihash.len() as u8, 0, 0]);
+        covered.extend_from_slice_copy(&self.length.to_le_bytes());
+        covered.extend_from_slice_copy(&self.body_crc.to_le_bytes());
+        covered.extend_from_slice_copy(&self.synced.to_le_bytes());
+        covered.extend_from_slice_copy(multihash);
         covered.resize(self.kind.header_bytes() as usize - COVERED_FROM, 0);
         out.extend_from_slice(&mark.0);
         out.extend_from_slice(&header_crc(offset, &covered).to_le_bytes());

@@ -19,7 +19,7 @@ use blockraft_types::{
     Term, Turn,
 };
 use rand_xoshiro::SplitMix64;
-use rand_xoshiro::rand_core::{RngCore, SeedableRng};
+use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
 use crate::{RocksTable, RocksTableOptions};
 

@@ -397,7 +397,7 @@ impl<T: Table> SnapshotImporter<T> {
         if self.state == State::Open || (self.blocks, self.bytes) != (blocks, bytes) {
             return Err(SnapshotImportError::Totals { expected: blocks, found: self.blocks });
         }
-        let received = Some(&self.received.1).filter(|_| self.received.0 == self.import);
+        let received = (self.received.0 == self.import).then_some(&self.received.1);
         let has_places = received.map_or(0, ReceivedRecords::places) == self.places;
         let is_whole = has_places && received.is_none_or(ReceivedRecords::is_whole);
         if !is_whole || self.pins == Pins::Expected && received.is_none_or(ReceivedRecords::is_empty) {

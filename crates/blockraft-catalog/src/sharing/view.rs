@@ -90,7 +90,7 @@ impl<'a> SharesView<'a> {
     /// All referrers of a vertex; `None` if the [reads](Self::reads) reach `reads_max`.
     pub(crate) fn all_referrers(&self, vertex: &Vertex, reads_max: usize) -> Result<Option<Vec<Referrer>>, RowError> {
         let referrers = self.referrers(vertex, reads_max.saturating_sub(self.reads()))?;
-        Ok(Some(referrers).filter(|_| self.reads() < reads_max))
+        Ok((self.reads() < reads_max).then_some(referrers))
     }
 
     pub(crate) fn has_referrer(&self, vertex: &Vertex, referrer: Referrer) -> Result<bool, RowError> {

@@ -1,7 +1,7 @@
 //! The random numbers of a simulated run: one seed, one sequence.
 
 use rand_xoshiro::SplitMix64;
-use rand_xoshiro::rand_core::{RngCore, SeedableRng};
+use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
 /// SplitMix64, separate from the members' generator, so that changes there don't shift the faults here.
 #[derive(Clone, Debug)]

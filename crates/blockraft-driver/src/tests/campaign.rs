@@ -9,7 +9,7 @@ use blockraft_test_inputs::rounds;
 use blockraft_types::Entry;
 use bytes::Bytes;
 use rand_xoshiro::SplitMix64;
-use rand_xoshiro::rand_core::{RngCore, SeedableRng};
+use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
 use crate::event::Event;
 use crate::tests::cluster::{Cluster, Node, tight};

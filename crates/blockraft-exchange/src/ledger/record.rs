@@ -55,7 +55,7 @@ pub(super) struct Record<P> {
     pub(super) is_suspected: bool,
     /// The payload to write after the current operation. Boxed, since it is rare and would enlarge every record.
     pub(super) again: Option<Box<(P, StoreIntent)>>,
-    pub(super) waiters: SmallVec<[Waiter; 1]>,
+    pub(super) waiters: SmallVec<Waiter, 1>,
     pub(super) check: Option<CheckTicket>,
     pub(super) due: Option<Due>,
     /// Set while the block is staged.

@@ -41,7 +41,7 @@ pub(crate) fn text_of(nanoseconds: i128) -> Option<String> {
 pub(crate) fn next(now: u64) -> u64 {
     static LAST: AtomicU64 = AtomicU64::new(0);
     let after = |last: u64| if (now..now.saturating_add(LEAD_MAX)).contains(&last) { last + 1 } else { now };
-    LAST.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |last| Some(after(last))).map_or(now, after)
+    LAST.try_update(Ordering::Relaxed, Ordering::Relaxed, |last| Some(after(last))).map_or(now, after)
 }
 
 /// How many milliseconds the time of an order may be ahead of the clock.

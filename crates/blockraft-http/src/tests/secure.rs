@@ -88,6 +88,7 @@ pub(crate) async fn connect_with(
 ) -> TlsStream<TcpStream> {
     let mut roots = RootCertStore::empty();
     roots.add(trusted.clone()).unwrap();
+    #[expect(deprecated, reason = "the IPFS node uses ring, although it has no post-quantum key exchange")]
     let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()));
     let builder = builder.with_protocol_versions(versions).unwrap();
     let mut config = builder.with_root_certificates(roots).with_no_client_auth();

@@ -4,7 +4,7 @@ use blockraft_log::{CompactError, CreateGroupError, LoadError, LogStore, Persist
 use blockraft_test_inputs::{replay_hint, rounds, seeds};
 use blockraft_types::LogIndex;
 use rand_xoshiro::SplitMix64;
-use rand_xoshiro::rand_core::{RngCore, SeedableRng};
+use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
 use super::disk::{Defect, Disk};
 use super::history::{BIRTH, BUSY, append, content, expected, step};

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use blockraft_log_directory::{Volume, VolumeFile};
 use parking_lot::{Mutex, MutexGuard};
 use rand_xoshiro::SplitMix64;
-use rand_xoshiro::rand_core::{RngCore, SeedableRng};
+use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
 use crate::appender::Tuning;
 use crate::error::OpenError;

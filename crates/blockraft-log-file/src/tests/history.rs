@@ -6,7 +6,7 @@ use blockraft_types::{
     NodeId, PersistNumber, PersistTicket, Position, Term,
 };
 use rand_xoshiro::SplitMix64;
-use rand_xoshiro::rand_core::{RngCore, SeedableRng};
+use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
 pub(super) const BUSY: GroupId = GroupId(7);
 pub(super) const IDLE: GroupId = GroupId(300);

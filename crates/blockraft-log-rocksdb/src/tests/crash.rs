@@ -172,7 +172,7 @@ fn a_child_that_is_not_told_to_write_does_nothing() {
 /// The work of the child.
 fn write_until_killed(folder: &Path, seed: u64, honesty: Honesty) {
     let mut log = RocksLog::open_with(folder, SMALL).expect("the parent opened it too");
-    for step in 0.. {
+    for step in 0..u64::MAX {
         let state = log.load(GROUP).expect("readable").expect("the parent made it");
         let draw = |salt| chance(seed, 1_000 * step + salt);
         if draw(3).is_multiple_of(9) && state.anchor.position.index < state.last.position.index {

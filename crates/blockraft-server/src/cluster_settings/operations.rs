@@ -218,7 +218,7 @@ pub async fn get(client: &Client, key: &str) -> Result<Option<String>, ClusterSe
     check_key(key).map_err(ClusterSettingError::Invalid)?;
     let found = read(client, key).await?;
     let value = if is_denylist(key) { Box::pin(list_text(client, key, &found)).await? } else { text(&found, key)? };
-    Ok(Some(value).filter(|_| found.claim.value.is_some()))
+    Ok(found.claim.value.is_some().then_some(value))
 }
 
 /// Whether `pin_expiry_paused` is on, according to any one member. Unlike [`get`], this needs no quorum.

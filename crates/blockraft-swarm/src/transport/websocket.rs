@@ -23,6 +23,7 @@ use crate::dial_failure::DialFailure;
 use crate::transport::socket::{Socket, checked};
 
 pub(super) fn connector(roots: RootCertStore) -> Result<TlsConnector, rustls::Error> {
+    #[expect(deprecated, reason = "the IPFS node uses ring, although it has no post-quantum key exchange")]
     let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
     let config = builder.with_safe_default_protocol_versions()?.with_root_certificates(roots).with_no_client_auth();
     Ok(Arc::new(config).into())

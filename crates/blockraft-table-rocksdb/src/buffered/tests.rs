@@ -12,7 +12,7 @@ use blockraft_table::suite::{self, Directory, PowerCut};
 use blockraft_table::table::Pair;
 use blockraft_table::{Change, KeyRange, MemoryTable};
 use rand_xoshiro::SplitMix64;
-use rand_xoshiro::rand_core::{RngCore, SeedableRng};
+use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
 use super::{Arc, BufferedTable, FlushError, Mutex, ReadError, Table, Value, View, WriteBatch, WriteError};
 

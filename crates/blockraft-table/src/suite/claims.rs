@@ -6,7 +6,7 @@ use std::fmt::Debug;
 use std::sync::mpsc;
 
 use rand_xoshiro::SplitMix64;
-use rand_xoshiro::rand_core::{RngCore, SeedableRng};
+use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
 use crate::suite::directory::Directory;
 use crate::table::{Change, KeyRange, Pair, Table, View, WriteBatch};

@@ -26,7 +26,7 @@ use blockraft_wire::raft::RaftMessage;
 use blockraft_wire::{DecodeError, EncodeError, Kind, node, raft};
 use bytes::Bytes;
 use rand_xoshiro::SplitMix64;
-use rand_xoshiro::rand_core::{RngCore, SeedableRng};
+use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
 /// The content of a frame of any kind.
 #[derive(Clone, Debug, PartialEq)]

@@ -17,6 +17,7 @@ use crate::harness::{LoneNode, PATIENCE};
 pub(crate) fn request(port: u16, trusted: &CertificateDer<'static>, line: &str, token: Option<&str>) -> Reply {
     let mut roots = RootCertStore::empty();
     roots.add(trusted.clone()).unwrap();
+    #[expect(deprecated, reason = "the IPFS node uses ring, although it has no post-quantum key exchange")]
     let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()));
     let config =
         builder.with_safe_default_protocol_versions().unwrap().with_root_certificates(roots).with_no_client_auth();

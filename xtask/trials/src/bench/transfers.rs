@@ -377,7 +377,7 @@ impl<'a> Client<'a> {
 fn receive(mut curl: Daemon, expected: &[u8]) -> Result<()> {
     let mut output = curl.child.stdout.take().context("standard output is not a pipe")?;
     let (mut buffer, mut due) = (vec![0; PIECE_BYTES], Instant::now());
-    for piece in expected.chunks_exact(PIECE_BYTES) {
+    for piece in expected.as_chunks::<PIECE_BYTES>().0 {
         output.read_exact(&mut buffer).context("the download is too short")?;
         ensure!(buffer == piece, "the download has other bytes");
         due += PIECE_INTERVAL;

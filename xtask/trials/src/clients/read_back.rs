@@ -93,7 +93,8 @@ fn fields(mut message: &[u8], number: usize) -> Result<Vec<&[u8]>> {
         let key = varint(&mut message)?;
         match key & 7 {
             0 => _ = varint(&mut message)?,
-            2 => values.extend(Some(delimited(&mut message)?).filter(|_| key >> 3 == number)),
+            2 if key >> 3 == number => values.push(delimited(&mut message)?),
+            2 => _ = delimited(&mut message)?,
             other => bail!("DAG-PB has no wire type {other}"),
         }
     }

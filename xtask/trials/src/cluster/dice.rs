@@ -1,7 +1,7 @@
 //! Random numbers from a seed.
 
 use rand_xoshiro::SplitMix64;
-use rand_xoshiro::rand_core::{RngCore, SeedableRng};
+use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
 /// The same seed gives the same numbers everywhere.
 #[derive(Clone, Debug)]

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use rand_xoshiro::SplitMix64;
-use rand_xoshiro::rand_core::{RngCore, SeedableRng};
+use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
 /// An endless series of different blocks: overlapping parts of these random bytes, each with its number in front.
 #[derive(Clone)]
