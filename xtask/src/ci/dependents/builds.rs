@@ -47,19 +47,21 @@ impl Builds {
 impl Drop for Builds {
     fn drop(&mut self) {
         for path in ours(&self.shared).difference(&self.before) {
-            if let Err(error) = if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) } {
+            if let Err(error) = fs::remove_dir_all(path) {
                 eprintln!("can't remove {}: {error}", path.display());
             }
         }
     }
 }
 
+/// The builds of our crates. Cargo keeps each one in `debug/build/PACKAGE/HASH`.
 fn ours(shared: &Path) -> BTreeSet<PathBuf> {
-    let folders = ["debug/deps", "debug/build", "debug/.fingerprint"]
-        .into_iter()
-        .flat_map(|name| fs::read_dir(shared.join(name)));
-    let entries = folders.flatten().flatten().filter(|entry| entry.file_name().to_string_lossy().contains("blockraft"));
-    entries.map(|entry| entry.path()).collect()
+    let entries = |directory: PathBuf| fs::read_dir(directory).into_iter().flatten().flatten();
+    entries(shared.join("debug/build"))
+        .filter(|package| package.file_name().to_string_lossy().contains("blockraft"))
+        .flat_map(|package| entries(package.path()))
+        .map(|build| build.path())
+        .collect()
 }
 
 /// The workspace's debug profile, since cargo shares only crates with equal settings. Crates that are compiled again
@@ -94,7 +96,7 @@ mod tests {
     use super::Builds;
     use crate::process::capture;
 
-    const MANIFEST: &str = "[package]\nname = 'small'\nedition = '2024'\n[dependencies]\nword.path = 'word'\n\
+    const MANIFEST: &str = "[package]\nname = 'blockraft'\nedition = '2024'\n[dependencies]\nword.path = 'word'\n\
                             [workspace]\n[profile.dev]\ndebug = false\npackage.'*'.debug = false\n";
 
     #[test]
@@ -114,16 +116,20 @@ mod tests {
                           git -c user.name=a -c user.email=a@example.org -c commit.gpgsign=false commit -m word";
             capture(Command::new("sh").current_dir(&repository).args(["-c", script])).unwrap();
         };
+        let own_builds = scratch.join("shared/debug/build/blockraft");
+        fs::create_dir_all(own_builds.join("earlier")).unwrap();
         let install = |commit: &str| {
             let builds = Builds::prepare(MANIFEST, scratch.join("shared"), scratch, commit).unwrap();
             let mut cargo = builds.cargo("install");
-            cargo.args(["--debug", "--force", "small", "--git"]).arg(format!("file://{}", repository.display()));
+            cargo.args(["--debug", "--force", "blockraft", "--git"]).arg(format!("file://{}", repository.display()));
             capture(cargo.arg("--root").arg(scratch).env("CARGO_HOME", scratch.join("home"))).unwrap();
-            capture(&mut Command::new(scratch.join("bin/small"))).unwrap()
+            assert!(fs::read_dir(&own_builds).unwrap().count() > 1);
+            capture(&mut Command::new(scratch.join("bin/blockraft"))).unwrap()
         };
         commit("old");
         assert_eq!(install("1"), "old");
-        assert!(scratch.join("shared/debug/deps").is_dir());
+        let remaining = Vec::from_iter(fs::read_dir(&own_builds).unwrap().map(|build| build.unwrap().file_name()));
+        assert_eq!(remaining, ["earlier"]);
         commit("new");
         assert_eq!(install("1"), "old", "the control: with the same wrapper, cargo takes the stale crate");
         assert_eq!(install("2"), "new");

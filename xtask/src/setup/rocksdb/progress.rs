@@ -45,9 +45,8 @@ fn line(elapsed: Duration, compiled: usize, total: Total) -> String {
 }
 
 fn compiled(work: &Path) -> usize {
-    let builds = fs::read_dir(work.join("target/release/build")).into_iter().flatten().flatten();
+    let builds = fs::read_dir(work.join("target/release/build/librocksdb-sys")).into_iter().flatten().flatten();
     builds
-        .filter(|build| build.file_name().to_string_lossy().starts_with("librocksdb-sys-"))
         .flat_map(|build| fs::read_dir(build.path().join("out")).into_iter().flatten().flatten())
         .filter(|file| file.path().extension().is_some_and(|extension| extension == "o"))
         .count()
@@ -55,9 +54,27 @@ fn compiled(work: &Path) -> usize {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
     use std::time::Duration;
 
-    use super::{Total, line};
+    use super::{Total, compiled, line};
+    use crate::process;
+
+    #[test]
+    fn object_files_are_counted_where_cargo_puts_them() {
+        let work = tempfile::tempdir().unwrap();
+        let manifest = "[package]\nname = 'librocksdb-sys'\nedition = '2024'\n[lib]\npath = 'lib.rs'\n[workspace]\n";
+        let script = r#"fn main() { std::fs::write(std::env::var("OUT_DIR").unwrap() + "/db.o", "").unwrap(); }"#;
+        for (name, text) in [("Cargo.toml", manifest), ("build.rs", script), ("lib.rs", "")] {
+            fs::write(work.path().join(name), text).unwrap();
+        }
+        assert_eq!(compiled(work.path()), 0);
+        let target = work.path().join("target");
+        let mut cargo = process::cargo();
+        cargo.current_dir(work.path()).env("CARGO_TARGET_DIR", &target).env("CARGO_BUILD_BUILD_DIR", &target);
+        process::capture(cargo.args(["check", "--release", "--offline"])).unwrap();
+        assert_eq!(compiled(work.path()), 1);
+    }
 
     #[test]
     fn progress_is_told_against_the_total() {
