@@ -13,7 +13,7 @@ use std::sync::{Arc, OnceLock};
 
 use blockraft_raft::{Attachment, NodeId};
 use blockraft_table::Table;
-use parking_lot::{Mutex, RwLock};
+use parking_lot::{FairMutex, Mutex, RwLock};
 use tokio::runtime::Handle;
 use tokio::sync::Notify;
 
@@ -32,9 +32,10 @@ pub(crate) struct Replica<B, Block = <B as Backend>::Block> {
     /// Tells the task that a job may be due.
     pub(crate) wake: Notify,
     /// Locked before `copies`, from the decision on a write to its result, so that no write overtakes another.
-    pub(crate) writes: Mutex<()>,
+    /// It is fair, or a loop over batches would keep all other writers waiting until its end.
+    pub(crate) writes: FairMutex<()>,
     /// Locked before `writes`.
-    pub(crate) flushing: Mutex<()>,
+    pub(crate) flushing: FairMutex<()>,
     /// Locked after `writes` and before `copies`, while the store's label or the member's record of it is changed.
     pub(crate) recording: RwLock<()>,
     /// `None` if the state machine is called directly, or through a wrapper that forwards neither hook.
@@ -66,8 +67,8 @@ impl<B: Backend> Replica<B> {
             is_durable,
             copies: RwLock::new(copies),
             wake: Notify::new(),
-            writes: Mutex::new(()),
-            flushing: Mutex::new(()),
+            writes: FairMutex::new(()),
+            flushing: FairMutex::new(()),
             recording: RwLock::new(()),
             member: OnceLock::new(),
             runtime: Handle::try_current().ok(),

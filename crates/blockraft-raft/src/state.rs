@@ -7,7 +7,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::{Arc, mpsc};
 
 use blockraft_log::Anchor;
-use parking_lot::{Mutex, RwLock};
+use parking_lot::{Mutex, RwLock, RwLockWriteGuard};
 use tokio::sync::Notify;
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
@@ -119,7 +119,8 @@ impl<A: App> State<A> {
         let result = catching(|| change(&mut replica))?;
         *place = Some(replica);
         *self.busy_since.lock() = None;
-        drop(place);
+        // With a backlog, the next change follows at once, and would otherwise overtake the threads that wait to read.
+        RwLockWriteGuard::unlock_fair(place);
         self.changed.notify_waiters();
         Ok(result)
     }

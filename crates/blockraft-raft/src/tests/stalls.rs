@@ -1,23 +1,26 @@
 //! An application whose snapshots fail, or that blocks or panics.
 
 use core::sync::atomic::Ordering;
+use core::time::Duration;
 use std::io;
 use std::sync::{Arc, mpsc};
 
 use blockraft_driver::RaftConfig;
 use blockraft_log::MemoryDisk;
 use blockraft_transport::Network;
-use blockraft_types::NodeId;
+use blockraft_types::{Membership, NodeId};
 use parking_lot::Mutex;
 use tempfile::TempDir;
 use tokio::sync::oneshot;
 use tokio::time;
 
 use crate::app::App;
+use crate::applied::Applied;
 use crate::builder::Builder;
 use crate::error::ErrorKind;
 use crate::node::RaftNode;
 use crate::snapshot::{Snapshot, SnapshotReader};
+use crate::state::{Replica, State};
 use crate::storage::memory::MemoryStorage;
 use crate::tests::group::{MANY, PATIENCE, assert_error, pass, soon, until};
 
@@ -124,4 +127,39 @@ async fn a_blocking_read_leaves_the_runtime_free_and_is_named_when_commands_time
     assert_eq!(node.read_blocking(|sum| sum.0).await.unwrap(), 7);
     assert!(!node.if_running().unwrap().state.waits_for_reader.load(Ordering::Relaxed));
     node.shutdown().await;
+}
+
+/// A backlog makes one slow change follow another without a pause.
+#[test]
+fn blocking_readers_get_a_turn_between_changes() {
+    let state = State::new(true, None);
+    state.set(Some(Replica { app: Sum(0, Arc::default()), applied: Applied::new(Membership::default()) }));
+    let (begun, changes) = mpsc::channel();
+    let slow_change = |replica: &mut Replica<Sum>| {
+        replica.app.0 += 1;
+        let has_reader = begun.send(replica.app.0).is_ok();
+        let started = std::time::Instant::now();
+        while started.elapsed() < Duration::from_millis(10) {
+            std::thread::yield_now();
+        }
+        Ok(has_reader && replica.app.0 < 2_000)
+    };
+    let missed = std::thread::scope(|scope| {
+        scope.spawn(|| while state.change(slow_change).unwrap() {});
+        let changes = changes;
+        let read_during_a_change = |_| {
+            let next = changes.recv_timeout(PATIENCE).expect("the reads took all changes");
+            let running = changes.try_iter().last().unwrap_or(next);
+            let mut seen = 0;
+            let look = |sum: &Sum| {
+                seen = sum.0;
+                None
+            };
+            state.freeze_with(look).unwrap();
+            seen - running
+        };
+        Vec::from_iter((0..150).map(read_during_a_change))
+    });
+    // The margin is for a reader that loses the CPU just before it asks for the lock.
+    assert!(missed.iter().all(|&changes| changes <= 50), "the reads waited for {missed:?} further changes");
 }
