@@ -24,8 +24,38 @@ pub(crate) fn provider() -> Arc<CryptoProvider> {
         cipher_suite::TLS13_AES_256_GCM_SHA384,
         cipher_suite::TLS13_CHACHA20_POLY1305_SHA256,
     ];
-    let kx_groups = vec![kx_group::X25519, kx_group::SECP256R1, kx_group::SECP384R1];
+    // A rustls server would insist on P-384 if both sides had it, at the cost of another round trip.
+    let kx_groups = vec![kx_group::X25519, kx_group::SECP256R1];
     #[cfg_attr(feature = "ring", expect(deprecated, reason = "ring has no post-quantum key exchange"))]
     let defaults = library::default_provider();
     Arc::new(CryptoProvider { cipher_suites, kx_groups, ..defaults })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use rustls::server::ServerConnection;
+    use rustls::version::TLS13;
+    use rustls::{ClientConfig, ClientConnection, HandshakeKind, RootCertStore, ServerConfig};
+
+    use super::provider;
+
+    #[test]
+    fn a_server_accepts_the_key_share_of_the_first_message() {
+        let own = rcgen::generate_simple_self_signed(["member".to_owned()]).unwrap();
+        let server = ServerConfig::builder_with_provider(provider()).with_protocol_versions(&[&TLS13]).unwrap();
+        let server = server.with_no_client_auth();
+        let server = server.with_single_cert(vec![own.cert.der().clone()], own.signing_key.into()).unwrap();
+        let mut server = ServerConnection::new(Arc::new(server)).unwrap();
+        let client = ClientConfig::builder_with_provider(provider()).with_protocol_versions(&[&TLS13]).unwrap();
+        let client = client.with_root_certificates(RootCertStore::empty()).with_no_client_auth();
+        let mut client = ClientConnection::new(Arc::new(client), "member".try_into().unwrap()).unwrap();
+
+        let mut hello = Vec::new();
+        client.write_tls(&mut hello).unwrap();
+        server.read_tls(&mut hello.as_slice()).unwrap();
+        server.process_new_packets().unwrap();
+        assert_eq!(server.handshake_kind(), Some(HandshakeKind::Full));
+    }
 }
