@@ -21,7 +21,7 @@ concurrency:
 
 jobs:
   ci:
-    # The image has rustup, a C++ compiler, Node.js, Python, Chromium and nginx.
+    # The image has rustup, a C++ compiler, Python, Chromium and nginx.
     runs-on: ubuntu-24.04
     timeout-minutes: ${{ inputs.full && 300 || 150 }}
     steps:
@@ -39,12 +39,12 @@ jobs:
         with:
           init-shell: none
 
-      - name: Install Rust, cargo-nextest, libclang and promtool
+      - name: Install Rust, cargo-nextest, Node.js, libclang and promtool
         run: |
           rustup toolchain install
           rustup target add x86_64-pc-windows-msvc aarch64-apple-darwin
-          micromamba create --yes --override-channels --channel conda-forge --prefix "$RUNNER_TEMP/nextest" cargo-nextest
-          echo "$RUNNER_TEMP/nextest/bin" >> "$GITHUB_PATH"
+          micromamba create --yes --override-channels --channel conda-forge --prefix "$RUNNER_TEMP/tools" cargo-nextest nodejs=26
+          echo "$RUNNER_TEMP/tools/bin" >> "$GITHUB_PATH"
           sudo apt-get update
           sudo apt-get install --yes ccache haproxy libclang-dev prometheus python3-pip
 

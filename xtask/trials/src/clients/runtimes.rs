@@ -25,13 +25,13 @@ pub(crate) fn check_python() -> Result<String> {
     version.map_err(|_| Unavailable(missing.to_owned()).into())
 }
 
-/// Whether `version`, such as `v20.1.0`, is a supported release of Node.js.
+/// Whether `version`, such as `v26.1.0`, is a supported release of Node.js.
 fn is_new_enough(version: &str) -> bool {
     let major = version.trim().trim_start_matches('v').split('.').next().and_then(|major| major.parse::<u32>().ok());
     major.is_some_and(|major| NODE_MIN <= major)
 }
 
-const NODE_MIN: u32 = 20;
+const NODE_MIN: u32 = 26;
 
 #[cfg(test)]
 mod tests {
@@ -39,7 +39,7 @@ mod tests {
 
     #[test]
     fn an_old_or_strange_node_js_is_refused() {
-        assert!(is_new_enough("v20.1.0\n") && is_new_enough("v100.0.0"));
-        assert!(!is_new_enough("v18.20.4") && !is_new_enough("") && !is_new_enough("node"));
+        assert!(is_new_enough("v26.1.0\n") && is_new_enough("v100.0.0"));
+        assert!(!is_new_enough("v24.20.4") && !is_new_enough("") && !is_new_enough("node"));
     }
 }
