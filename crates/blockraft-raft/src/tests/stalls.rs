@@ -146,6 +146,7 @@ fn blocking_readers_get_a_turn_between_changes() {
     };
     let missed = std::thread::scope(|scope| {
         scope.spawn(|| while state.change(slow_change).unwrap() {});
+        // Dropped at the end of this closure, which stops the writer.
         let changes = changes;
         let read_during_a_change = |_| {
             let next = changes.recv_timeout(PATIENCE).expect("the reads took all changes");
