@@ -115,6 +115,7 @@ async fn with_swarm() -> (Service, Arc<Fake>) {
     (service_of(node), fake)
 }
 
+#[expect(clippy::result_large_err, reason = "tests match on the whole response")]
 async fn ask_as(service: &Service, name: &str, operation: SwarmOperation) -> Result<SwarmAnswer, Response> {
     let (head, tail) = operation.encode().unwrap().into_parts();
     let Answering { head, tail, .. } = service.answer(&client(name), head, tail).await;
