@@ -4,7 +4,7 @@ use core::hash::Hash;
 
 use foldhash::HashMap;
 use parking_lot::{Mutex, MutexGuard};
-use smallvec1::SmallVec;
+use smallvec::SmallVec;
 use tokio::sync::oneshot;
 
 /// Waiting callers by key.
