@@ -31,7 +31,7 @@ impl<'a> KeyStore<'a> {
         let stored: Vec<Stored> =
             keys.iter().map(|key| (key.name.clone(), key.holder.0, key.expose().into())).collect();
         let bytes =
-            postcard::to_allocvec(&(FORMAT, stored)).map_err(|error| BackupError::Source(error.to_string().into()))?;
+            postcard::to_vec(&(FORMAT, stored)).map_err(|error| BackupError::Source(error.to_string().into()))?;
         let length = bytes.len() as u64;
         backup.swarm_keys = Some((length, digest(&bytes)));
         self.0.put(&object_key(&backup.id), bytes.into()).await?;

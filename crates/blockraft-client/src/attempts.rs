@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use blockraft_types::NodeId;
 use blockraft_wire::client::{GiveUpReason, Refusal, RetryLaterReason};
-use rand::Rng;
+use rand::RngExt;
 use tokio::time::{Instant, sleep_until};
 
 use crate::slot::Slot;

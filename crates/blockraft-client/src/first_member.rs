@@ -1,7 +1,7 @@
 //! Which member a client asks first: the preferred one, or one drawn at random, so that clients spread over the members.
 
 use blockraft_types::NodeId;
-use rand::Rng;
+use rand::RngExt;
 
 use crate::config::Member;
 

@@ -11,7 +11,10 @@
 //! The prelude tells a reader of a stream how much to read, and is checked against the kind's [`Limits`] before any
 //! allocation. The bodies never pass through serde: encoding borrows them, decoding slices the frame.
 
+use core::convert::Infallible;
+
 use bytes::Bytes;
+use postcard::{DeserializerError, SerializerError, UnexpectedEnd};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use thiserror::Error;
@@ -81,7 +84,7 @@ pub enum EncodeError {
         kind: Kind,
         /// The error of postcard.
         #[source]
-        source: postcard::Error,
+        source: SerializerError<Infallible, Infallible>,
     },
 }
 
@@ -152,7 +155,7 @@ pub enum DecodeError {
         kind: Kind,
         /// The error of postcard.
         #[source]
-        source: postcard::Error,
+        source: DeserializerError<UnexpectedEnd, Infallible>,
     },
     /// The header has bytes behind its value.
     #[error("{bytes} trailing bytes after the value in the header of a {kind} frame")]

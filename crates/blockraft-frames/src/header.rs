@@ -3,9 +3,11 @@
 //! Serde reserves room for a sequence by the length in the input, up to 1 MiB at a time. The reader withholds the
 //! length from serde, so a collection grows only with the elements that really arrive.
 
+use core::convert::Infallible;
+
 use bytes::Bytes;
 use postcard::de_flavors::Flavor;
-use postcard::ser_flavors::ExtendFlavor;
+use postcard::{DeserializerError, SerializerError, UnexpectedEnd};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -20,7 +22,7 @@ impl<'de> HeaderReader<'de> {
     }
 
     /// The next value.
-    pub(crate) fn take<T: DeserializeOwned>(&mut self) -> Result<T, postcard::Error> {
+    pub(crate) fn take<T: DeserializeOwned>(&mut self) -> Result<T, DeserializerError<UnexpectedEnd, Infallible>> {
         let mut deserializer = postcard::Deserializer::from_flavor(Frugal { rest: self.rest });
         let value = T::deserialize(&mut deserializer)?;
         self.rest = deserializer.finalize()?;
@@ -44,8 +46,8 @@ impl HeaderWriter {
         Self { bytes }
     }
 
-    pub(crate) fn put<T: Serialize + ?Sized>(mut self, value: &T) -> Result<Self, postcard::Error> {
-        self.bytes = postcard::serialize_with_flavor(value, ExtendFlavor::new(self.bytes))?;
+    pub(crate) fn put<T: Serialize + ?Sized>(mut self, value: &T) -> Result<Self, SerializerError<Infallible, Infallible>> {
+        postcard::to_extend(value, &mut self.bytes)?;
         Ok(self)
     }
 
@@ -61,10 +63,11 @@ struct Frugal<'de> {
 
 impl<'de> Flavor<'de> for Frugal<'de> {
     type Remainder = &'de [u8];
-    type Source = &'de [u8];
+    type PopError = UnexpectedEnd;
+    type FinalizeError = Infallible;
 
-    fn pop(&mut self) -> postcard::Result<u8> {
-        let (&first, rest) = self.rest.split_first().ok_or(postcard::Error::DeserializeUnexpectedEnd)?;
+    fn pop(&mut self) -> Result<u8, UnexpectedEnd> {
+        let (&first, rest) = self.rest.split_first().ok_or(UnexpectedEnd)?;
         self.rest = rest;
         Ok(first)
     }
@@ -75,13 +78,13 @@ impl<'de> Flavor<'de> for Frugal<'de> {
         Some(0)
     }
 
-    fn try_take_n(&mut self, count: usize) -> postcard::Result<&'de [u8]> {
-        let (taken, rest) = self.rest.split_at_checked(count).ok_or(postcard::Error::DeserializeUnexpectedEnd)?;
+    fn try_take_n(&mut self, count: usize) -> Result<&'de [u8], UnexpectedEnd> {
+        let (taken, rest) = self.rest.split_at_checked(count).ok_or(UnexpectedEnd)?;
         self.rest = rest;
         Ok(taken)
     }
 
-    fn finalize(self) -> postcard::Result<Self::Remainder> {
+    fn finalize(self) -> Result<Self::Remainder, Infallible> {
         Ok(self.rest)
     }
 }

@@ -53,7 +53,7 @@ impl Group {
         let span = error_span!(parent: None, "group", name);
         let spawn = |task| drop(tokio::spawn(Instrument::in_current_span(task)));
         // A task keeps the claim even if the caller leaves, while another thread still opens the directory.
-        let start = tokio::spawn(builder.transport(self).start_with(StdRng::from_os_rng(), spawn).instrument(span));
+        let start = tokio::spawn(builder.transport(self).start_with(rand::make_rng(), spawn).instrument(span));
         let node = start.await.unwrap_or_else(|error| resume_unwind(error.into_panic()))?;
         if has_metrics {
             blockraft_raft_metrics::connect_with_labels(&node, &[("group", &name)])?;

@@ -77,8 +77,8 @@ enum RefusalFormat {
 
 impl Message {
     pub(crate) fn encode(&self, rest: &[u8]) -> Bytes {
-        let buffer = Vec::with_capacity(PREFIX_BYTES_MAX + rest.len());
-        let mut bytes = postcard::to_extend(self, buffer).expect("a message has only plain fields");
+        let mut bytes = Vec::with_capacity(PREFIX_BYTES_MAX + rest.len());
+        postcard::to_extend(self, &mut bytes).expect("a message has only plain fields");
         bytes.extend_from_slice(rest);
         bytes.into()
     }

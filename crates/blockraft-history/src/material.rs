@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use blockraft_blocks::{Block, HashCode, Multihash};
 use bytes::Bytes;
-use rand::{Rng, RngCore, SeedableRng};
+use rand::{RngExt, Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use crate::history::Key;
@@ -58,7 +58,7 @@ pub fn content(seed: u64, number: u64, bytes: usize) -> Vec<u8> {
 
 /// Draws a typical block length: mostly small, seldom large, up to 2 MiB.
 #[must_use]
-pub fn length(generator: &mut impl Rng) -> usize {
+pub fn length(generator: &mut impl RngExt) -> usize {
     match generator.random_range(0..1_000_u32) {
         0..450 => generator.random_range(16..1_024),
         450..680 => generator.random_range(1_024..=4_096),

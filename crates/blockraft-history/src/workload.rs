@@ -13,7 +13,7 @@ use anyhow::Result;
 use blockraft_blocks::{Block, Multihash};
 use blockraft_client::ClientConfig;
 use parking_lot::Mutex;
-use rand::Rng;
+use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;

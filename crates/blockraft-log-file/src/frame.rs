@@ -138,7 +138,7 @@ impl Salt {
     /// Appends `value` and its seal to `out`, and returns their length.
     pub(crate) fn seal(self, value: &impl Serialize, out: &mut Vec<u8>) -> usize {
         let start = out.len();
-        *out = postcard::to_extend(value, std::mem::take(out)).expect("a vector never fills up");
+        postcard::to_extend(value, out).expect("a vector never fills up");
         let digest = self.digest(&out[start..]);
         out.extend_from_slice(digest.as_bytes());
         out.len() - start

@@ -37,7 +37,8 @@ pub(crate) fn verify_body(head: EntryHead, body: Vec<u8>) -> Option<Entry> {
 }
 
 pub(crate) fn seal(value: &impl Serialize, body: &[u8]) -> Vec<u8> {
-    let mut row = postcard::to_extend(value, Vec::with_capacity(80 + body.len())).expect("a vector never fills up");
+    let mut row = Vec::with_capacity(80 + body.len());
+    postcard::to_extend(value, &mut row).expect("a vector never fills up");
     row.extend_from_slice(BodyDigest::of(&row).as_bytes());
     row.extend_from_slice(body);
     row

@@ -4,7 +4,6 @@ use core::hash::Hash;
 
 use foldhash::HashMap;
 use parking_lot::{Mutex, MutexGuard};
-use smallvec::SmallVec;
 use tokio::sync::oneshot;
 
 /// Waiting callers by key.
@@ -13,21 +12,27 @@ pub struct Desk<K, V> {
     askers: Mutex<HashMap<K, Askers<V>>>,
 }
 
-/// Most keys have one caller.
-type Askers<V> = SmallVec<[oneshot::Sender<V>; 1]>;
+/// The callers of one key, in order of arrival. Most keys have one, which needs no allocation.
+#[derive(Debug)]
+struct Askers<V> {
+    earlier: Vec<oneshot::Sender<V>>,
+    latest: Option<oneshot::Sender<V>>,
+}
 
 impl<K: Eq + Hash + Clone, V: Clone> Desk<K, V> {
     /// Waits for an answer to `key`. Take the place before the question leaves.
     pub fn wait(&self, key: K) -> Place<'_, K, V> {
         let (sender, answer) = oneshot::channel();
-        self.lock().entry(key.clone()).or_default().push(sender);
+        let mut by_key = self.lock();
+        let askers = by_key.entry(key.clone()).or_insert(Askers { earlier: Vec::new(), latest: None });
+        askers.earlier.extend(askers.latest.replace(sender));
         Place { desk: self, key, answer }
     }
 
     /// Answers the callers for `key`, if any still wait.
     pub fn settle(&self, key: &K, value: V) {
-        let askers = self.lock().remove(key).unwrap_or_default();
-        for asker in askers {
+        let Some(askers) = self.lock().remove(key) else { return };
+        for asker in askers.earlier.into_iter().chain(askers.latest) {
             // The caller may have gone away.
             drop(asker.send(value.clone()));
         }
@@ -77,8 +82,9 @@ impl<K: Eq + Hash + Clone, V: Clone> Drop for Place<'_, K, V> {
         self.answer.close();
         let mut askers = self.desk.lock();
         if let Some(waiting) = askers.get_mut(&self.key) {
-            waiting.retain(|asker| !asker.is_closed());
-            if waiting.is_empty() {
+            waiting.earlier.retain(|asker| !asker.is_closed());
+            waiting.latest.take_if(|asker| asker.is_closed());
+            if waiting.earlier.is_empty() && waiting.latest.is_none() {
                 askers.remove(&self.key);
             }
         }

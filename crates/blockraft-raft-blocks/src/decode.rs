@@ -48,7 +48,7 @@ impl<B: Backend> Replica<B> {
 
 /// `None` if bytes are left over.
 pub(crate) fn decode_whole<'a, T: serde::Deserialize<'a>>(bytes: &'a [u8]) -> Option<T> {
-    postcard::take_from_bytes(bytes).ok().filter(|(_, rest)| rest.is_empty()).map(|(value, _)| value)
+    postcard::from_bytes_exact(bytes).ok()
 }
 
 const SHARED_BYTES_MIN: usize = 64 << 10;

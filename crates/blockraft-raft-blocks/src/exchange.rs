@@ -46,7 +46,7 @@ pub(crate) struct Outcome {
 }
 
 pub(crate) fn request(keys: &[Key]) -> io::Result<Vec<u8>> {
-    postcard::to_extend(keys, Vec::new()).map_err(io::Error::other)
+    postcard::to_vec(keys).map_err(io::Error::other)
 }
 
 impl<B: Backend> Replica<B> {
@@ -78,13 +78,13 @@ impl<B: Backend> Replica<B> {
             }
         }
         let raw = Vec::from_iter(blocks.iter().map(|block| block.as_deref().map(Raw)));
-        let buffer = Vec::with_capacity(bytes + 8 * raw.len());
-        let response = match (denied.is_empty(), unconfirmed.is_empty()) {
-            (true, true) => postcard::to_extend(&raw, buffer),
-            (false, true) => postcard::to_extend(&(raw, denied), buffer),
-            (_, false) => postcard::to_extend(&(raw, denied, unconfirmed), buffer),
+        let mut response = Vec::with_capacity(bytes + 8 * raw.len());
+        let encoded = match (denied.is_empty(), unconfirmed.is_empty()) {
+            (true, true) => postcard::to_extend(&raw, &mut response),
+            (false, true) => postcard::to_extend(&(raw, denied), &mut response),
+            (_, false) => postcard::to_extend(&(raw, denied, unconfirmed), &mut response),
         };
-        response.unwrap_or_default().into()
+        encoded.map(|()| response).unwrap_or_default().into()
     }
 
     /// Reads and verifies this member's copy.

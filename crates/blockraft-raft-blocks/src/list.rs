@@ -173,7 +173,7 @@ impl List {
     /// Ends the recent layer of rows, if there is a table for it.
     pub(crate) fn seal(&mut self) -> io::Result<()> {
         if self.rows.has_table() && core::mem::take(&mut self.has_unsealed_rules) {
-            let rules = postcard::to_extend(&self.rules, Vec::new()).map_err(io::Error::other)?;
+            let rules = postcard::to_vec(&self.rules).map_err(io::Error::other)?;
             self.rows.insert(Map::Rules, &[], rules);
         }
         self.rows.seal(self.has_had_entries || self.rules != Rules::default());

@@ -156,7 +156,7 @@ impl SealedRows {
         }
         if let Some(layer) = self.layers.last() {
             let version = if self.is_extended { EXTENDED_VERSION } else { VERSION };
-            let header = postcard::to_extend(&Header { version, ..layer.header.clone() }, Vec::new());
+            let header = postcard::to_vec(&Header { version, ..layer.header.clone() });
             changes.push(change(HEADER.to_vec(), Some(header.map_err(io::Error::other)?)));
         }
         // The sort is stable, so the newest change of a row comes last.

@@ -36,7 +36,7 @@ use crate::replica::needs_restart;
 ///
 /// use blockraft_raft_blocks::{AttachedBlock, ByMultihash, Cid, CidBlocks, MemoryStore, cid_of};
 /// use blockraft_raft_blocks::{StateCommand, StateLogic, Transaction};
-/// use blockraft_testkit::{Simulation, rand::Rng};
+/// use blockraft_testkit::{Simulation, rand::RngExt};
 ///
 /// struct Latest;
 ///

@@ -20,7 +20,8 @@ pub(crate) struct BatchId {
 pub(crate) fn encode<'a>(id: BatchId, commands: impl Iterator<Item = &'a [u8]> + Clone) -> Bytes {
     let room = HEADER_BYTES_MAX + commands.clone().map(|command| 4 + command.len()).sum::<usize>();
     let header = (VERSION, id.node, id.boot, id.sequence);
-    let mut body = postcard::to_extend(&header, Vec::with_capacity(room)).expect("numbers have an encoding");
+    let mut body = Vec::with_capacity(room);
+    postcard::to_extend(&header, &mut body).expect("numbers have an encoding");
     for command in commands {
         body.extend_from_slice(&(command.len() as u32).to_le_bytes());
         body.extend_from_slice(command);

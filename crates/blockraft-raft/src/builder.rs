@@ -13,7 +13,7 @@ use blockraft_peers::known_members::KnownMembers;
 use blockraft_transport::{Binding, Peer, Transport, TransportOpener};
 use blockraft_types::{BootNonce, Incarnation, NodeId};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use tokio::sync::oneshot;
 use tokio::task::spawn_blocking;
 
@@ -237,7 +237,7 @@ impl<A: App> Builder<A> {
     /// # Panics
     /// Outside of a tokio runtime with time enabled.
     pub async fn start(self) -> Result<RaftNode<A>, Error> {
-        self.start_with(StdRng::from_os_rng(), |member| drop(tokio::spawn(member))).await
+        self.start_with(rand::make_rng(), |member| drop(tokio::spawn(member))).await
     }
 
     /// For simulations: `chance` is the only randomness, and dropping the future that `spawn` gets is a crash.

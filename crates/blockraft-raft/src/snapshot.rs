@@ -3,6 +3,7 @@
 use core::fmt;
 use std::io::{self, BufRead, Read, Write};
 
+use postcard::{DecodeError, DeserializerError, SerializerError};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -129,7 +130,7 @@ pub(crate) fn encode_readable<T: Serialize + DeserializeOwned>(value: &T) -> io:
 }
 
 /// As [`encode_readable`], at the end of `bytes`.
-pub(crate) fn append_readable<T: Serialize + DeserializeOwned>(value: &T, bytes: Vec<u8>) -> io::Result<Vec<u8>> {
+pub(crate) fn append_readable<T: Serialize + DeserializeOwned>(value: &T, mut bytes: Vec<u8>) -> io::Result<Vec<u8>> {
     let start = bytes.len();
     let with_advice = |error: io::Error| io::Error::new(error.kind(), format!("{error}; {UNSUPPORTED}"));
     let bytes = append_encoded(value, bytes).map_err(with_advice)?;
@@ -142,19 +143,30 @@ pub(crate) fn encode<T: Serialize>(value: &T) -> io::Result<Vec<u8>> {
 }
 
 pub(crate) fn append_encoded<T: Serialize>(value: &T, bytes: Vec<u8>) -> io::Result<Vec<u8>> {
-    postcard::to_extend(value, bytes).map_err(|error| invalid::<T>("encode", &error))
+    match postcard::to_extend(value, &mut bytes) {
+        Ok(()) => Ok(bytes),
+        Err(SerializerError::SeqLengthUnknown) => Err(invalid::<T>("encode", "a sequence or map has no known length")),
+        Err(_) => Err(invalid::<T>("encode", "its `Serialize` implementation failed")),
+    }
 }
 
 /// Decodes all of `bytes`. A rest would be a field that this version of the type ignores.
 pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {
-    match postcard::take_from_bytes(bytes) {
-        Ok((value, [])) => Ok(value),
-        Ok(_) => Err(invalid::<T>("decode", &"bytes are left over")),
-        Err(error) => Err(invalid::<T>("decode", &error)),
-    }
+    postcard::from_bytes_exact(bytes).map_err(|error| {
+        // postcard's own messages are only the names of its variants.
+        let cause = match error {
+            DeserializerError::TrailingBytes => "bytes are left over",
+            DeserializerError::Decode(DecodeError::Pop(_)) => "the bytes end too early",
+            DeserializerError::UnsupportedDeserAny
+            | DeserializerError::UnsupportedDeserIdent
+            | DeserializerError::UnsupportedDeserIgnoredAny => "the type needs a self-describing format",
+            _ => "the bytes aren't a value of this type",
+        };
+        invalid::<T>("decode", cause)
+    })
 }
 
-fn invalid<T>(verb: &str, cause: &dyn fmt::Display) -> io::Error {
+fn invalid<T>(verb: &str, cause: &str) -> io::Error {
     io::Error::new(
         io::ErrorKind::InvalidData,
         format!("postcard can't {verb} `{}`: {cause}", core::any::type_name::<T>()),

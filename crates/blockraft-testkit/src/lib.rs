@@ -14,7 +14,7 @@
 //! # Example
 //!
 //! ```
-//! use blockraft_testkit::{Simulation, rand::Rng};
+//! use blockraft_testkit::{Simulation, rand::RngExt};
 //! # use blockraft_raft::{App, Snapshot, SnapshotReader};
 //!
 //! #[derive(Debug, Default, PartialEq)]

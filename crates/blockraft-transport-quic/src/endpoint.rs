@@ -11,7 +11,7 @@ use quinn::{
     TransportConfig, VarInt,
 };
 use quinn_proto::HashedConnectionIdGenerator;
-use rand::Rng;
+use rand::RngExt;
 
 use crate::limits::{
     BULK_WINDOW_BYTES, CLIENT_STREAM_WINDOW_BYTES, CLIENT_WINDOW_BYTES, CONTROL_WINDOW_BYTES, MTU_BYTES_MAX,

@@ -45,7 +45,7 @@ impl Preamble {
     }
 
     pub(crate) fn encode(self) -> Vec<u8> {
-        let encoded = postcard::to_allocvec(&self).expect("two integers always encode");
+        let encoded = postcard::to_vec(&self).expect("two integers always encode");
         let length = u8::try_from(encoded.len()).expect("two integers are at most ten bytes");
         let mut bytes = vec![length];
         bytes.extend(encoded);
@@ -69,10 +69,7 @@ impl Preamble {
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
-        match postcard::take_from_bytes(bytes) {
-            Ok((preamble, [])) => Some(preamble),
-            _ => None,
-        }
+        postcard::from_bytes_exact(bytes).ok()
     }
 }
 

@@ -81,7 +81,7 @@ impl Hello {
     /// Encodes the Hello in at most [`HELLO_BYTES_MAX`] bytes.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
-        let body = postcard::to_allocvec(self).expect("plain integers and arrays always encode");
+        let body = postcard::to_vec(self).expect("plain integers and arrays always encode");
         let mut bytes = vec![VERSION];
         bytes.extend(body);
         bytes

@@ -8,7 +8,7 @@ use blockraft_types::NodeId;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{RngCore, SeedableRng};
+use rand_chacha::rand_core::{Rng, SeedableRng};
 
 use crate::address::PeerAddress;
 use crate::bulk::{Bulk, BulkError};

@@ -118,7 +118,7 @@ pub fn scan<T: DeserializeOwned>(state: &State<'_>, prefix: &str) -> impl Iterat
 
 /// Writes a record.
 pub fn set(transaction: &mut Transaction<'_>, key: impl AsRef<[u8]>, value: &impl Serialize) {
-    transaction.insert(key, postcard::to_allocvec(value).expect("records have only numbers and strings"));
+    transaction.insert(key, postcard::to_vec(value).expect("records have only numbers and strings"));
 }
 
 /// The key of the [`Usage`].

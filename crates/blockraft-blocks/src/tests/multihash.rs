@@ -165,7 +165,7 @@ proptest! {
     fn text_bytes_and_serde_lead_back_to_the_same_multihash(multihash in any_multihash()) {
         prop_assert_eq!(Multihash::from_bytes(multihash.as_bytes()), Ok(multihash));
         prop_assert_eq!(multihash.to_string().parse(), Ok(multihash));
-        let packed = postcard::to_allocvec(&multihash).unwrap();
+        let packed = postcard::to_vec(&multihash).unwrap();
         prop_assert_eq!(packed.len(), 1 + multihash.as_bytes().len());
         prop_assert_eq!(postcard::from_bytes::<Multihash>(&packed).unwrap(), multihash);
         let json = serde_json::to_string(&multihash).unwrap();

@@ -16,10 +16,13 @@
 //! file belong to the format and apply to readers. A member with lower limits must still apply every batch that the
 //! cluster committed.
 
+use core::convert::Infallible;
+
 use blockraft_blocks::Multihash;
 use blockraft_blocks::limits::BLOCK_BYTES_MAX;
 use blockraft_types::{ImportId, LogIndex, Turn};
 use bytes::Bytes;
+use postcard::{DeserializerError, UnexpectedEnd};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
@@ -129,7 +132,7 @@ pub enum DecodeBatchError {
     Count {
         /// The error of postcard.
         #[source]
-        source: postcard::Error,
+        source: DeserializerError<UnexpectedEnd, Infallible>,
     },
     /// More commands than a batch may have.
     #[error("{found} commands in one batch, at most {COMMANDS_MAX} are allowed")]
@@ -144,7 +147,7 @@ pub enum DecodeBatchError {
         number: u32,
         /// The error of postcard.
         #[source]
-        source: postcard::Error,
+        source: DeserializerError<UnexpectedEnd, Infallible>,
     },
     /// A command is of a newer version than the batch.
     #[error("command {number} of the batch is of a newer version than the batch")]
@@ -266,7 +269,7 @@ impl BatchBuilder {
     #[must_use]
     pub fn finish(self) -> Bytes {
         let count = self.commands as u32; // at most COMMANDS_MAX
-        let count = postcard::to_allocvec(&count).expect("postcard writes any number");
+        let count = postcard::to_vec(&count).expect("postcard writes any number");
         let mut bytes = Vec::with_capacity(self.encoded_bytes());
         bytes.push(self.version);
         bytes.extend_from_slice(&count);
@@ -279,7 +282,7 @@ impl BatchBuilder {
 }
 
 fn append(bytes: &mut Vec<u8>, value: &impl Serialize) {
-    *bytes = postcard::to_extend(value, core::mem::take(bytes)).expect("a request has no value that postcard refuses");
+    postcard::to_extend(value, bytes).expect("a request has no value that postcard refuses");
 }
 
 /// Encodes one batch.

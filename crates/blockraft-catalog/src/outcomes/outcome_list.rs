@@ -33,7 +33,7 @@ impl AnyOutcome {
             Self::Graph(outcome) => WireOutcome::Graph(*outcome),
         };
         let outcomes: Vec<WireOutcome> = outcomes.iter().map(outcome).collect();
-        postcard::to_extend(&outcomes, vec![GRAPH_VERSION])
+        postcard::to_vec(&(GRAPH_VERSION, outcomes))
             .expect("an outcome has no value that postcard refuses")
             .into()
     }

@@ -28,7 +28,7 @@ impl Target {
     ///
     /// [`RecordTooLong`] for more than [`RECORD_BYTES_MAX`] bytes, as postcard writes the record.
     pub fn of_record(record: &impl Serialize) -> Result<Self, RecordTooLong> {
-        let body = postcard::to_allocvec(record).ok().filter(|body| body.len() <= RECORD_BYTES_MAX);
+        let body = postcard::to_vec(record).ok().filter(|body| body.len() <= RECORD_BYTES_MAX);
         let body = body.ok_or(RecordTooLong)?;
         let length = u8::try_from(body.len() + 1).map_err(|_| RecordTooLong)?;
         // An identity CID: version 1, raw bytes, hash function 0, length, and the bytes themselves.
@@ -45,10 +45,7 @@ impl Target {
     pub fn record<T: DeserializeOwned>(&self) -> Result<T, ForeignRecord> {
         let CidTarget::Inline(bytes) = self.0.target() else { return Err(ForeignRecord) };
         let Some((&FORMAT, body)) = bytes.split_first() else { return Err(ForeignRecord) };
-        match postcard::take_from_bytes(body) {
-            Ok((record, [])) => Ok(record),
-            Ok(_) | Err(_) => Err(ForeignRecord),
-        }
+        postcard::from_bytes_exact(body).map_err(|_| ForeignRecord)
     }
 }
 

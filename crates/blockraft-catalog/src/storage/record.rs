@@ -1,6 +1,9 @@
 //! The encoding of a record: a version byte, the value, and no further bytes.
 
+use core::convert::Infallible;
+
 use blockraft_blocks::multihash::ParseMultihashError;
+use postcard::{DeserializerError, UnexpectedEnd};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
@@ -26,7 +29,7 @@ pub enum DecodeRecordError {
     Malformed {
         /// The error of postcard.
         #[source]
-        source: postcard::Error,
+        source: DeserializerError<UnexpectedEnd, Infallible>,
     },
     /// The record continues after its value.
     #[error("{bytes} trailing bytes after a catalog record")]
@@ -72,7 +75,8 @@ pub(crate) fn encode<T: Serialize>(value: &T) -> Vec<u8> {
 pub(crate) fn encode_as<T: Serialize>(version: u8, value: &T) -> Vec<u8> {
     let mut record = Vec::with_capacity(USUAL_BYTES);
     record.push(version);
-    postcard::to_extend(value, record).expect("a record has no value that postcard refuses")
+    postcard::to_extend(value, &mut record).expect("a record has no value that postcard refuses");
+    record
 }
 
 pub(crate) fn decode<'de, T: Deserialize<'de>>(record: &'de [u8]) -> Result<T, DecodeRecordError> {

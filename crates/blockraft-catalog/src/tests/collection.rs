@@ -267,7 +267,7 @@ fn a_command_names_few_blocks() {
     let many = vec![name(1); NAMES_MAX + 1];
     assert!(Names::new(many.clone()).is_err());
     assert_eq!(Names::lists(&many).map(|names| names.as_slice().len()).collect::<Vec<_>>(), [NAMES_MAX, 1]);
-    let encoded = postcard::to_allocvec(&many).unwrap();
+    let encoded = postcard::to_vec(&many).unwrap();
     assert!(postcard::from_bytes::<Names>(&encoded).is_err());
 }
 

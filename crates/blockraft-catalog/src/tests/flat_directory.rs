@@ -113,7 +113,7 @@ fn reading_ahead_changes_no_byte_of_the_table() {
         for _ in 0..rounds {
             outcomes = pins.iter().map(|&pin| graph(catalog, log, GraphCommand::AdvancePin { pin })).collect();
             let pairs = table.view().scan(KeyRange { first: &[], end: &[0xff; 8] }, usize::MAX).unwrap();
-            let bytes = postcard::to_extend(&pairs, Vec::new()).unwrap();
+            let bytes = postcard::to_vec(&pairs).unwrap();
             digests.extend_from_slice(Multihash::of(HashCode::Blake3, &bytes).as_bytes());
         }
         outcomes

@@ -150,7 +150,7 @@ fn an_inherited_claim_is_cancelled_by_a_request_from_before_the_heir() {
 fn a_leaf_is_pinned_at_once_or_not_at_all() {
     let mut scene = Scene::new();
     let pin = || RequestCommand::PinLeaf(recursive(PinRoot::any(node(3))));
-    assert_eq!(hex(&postcard::to_allocvec(&pin()).unwrap()[..1]), "0b", "the tag belongs to the format");
+    assert_eq!(hex(&postcard::to_vec(&pin()).unwrap()[..1]), "0b", "the tag belongs to the format");
     assert_eq!(scene.ask(pin()), GraphOutcome::PinAbsent);
     assert_eq!(scene.remove(PinRoot::any(node(3)), PinModes::Both), removed(None));
     scene.basic(put(3));

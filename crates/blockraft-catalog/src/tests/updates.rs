@@ -78,7 +78,7 @@ fn updates_have_golden_bytes_and_need_version_8_like_full_metadata_in_an_order()
     };
     let (id, expires, meta, new_owner) = (Some(pin_id(3, 4)), Some(Some(5)), Some(notes(&["k"])), Some(None));
     let update = UpdatePin(Box::new(PinUpdate { id, expires, meta, new_owner, ..select("a", "x") }));
-    let root = postcard::to_allocvec(&PinRoot::any(node(1))).unwrap();
+    let root = postcard::to_vec(&PinRoot::any(node(1))).unwrap();
     let fields = [&[1, 1, b'a'][..], &root, &[1, 1, b'x', 1, 3, 4, 1, 1, 5, 1, 1, 1, b'k', 1, b'7', 1, 0]].concat();
     assert_eq!(encoded(update.clone()), [&[8, 1, 0, 13, 7, 23][..], &fields].concat());
     assert_eq!(encoded(update.by(Author::new(None, 9))), [&[8, 1, 0, 13, 7, 15, 0, 9, 0, 12][..], &fields].concat());

@@ -266,10 +266,10 @@ fn a_gap_at_the_gate_is_filled_by_a_push_although_staging_is_full() {
 fn peer_messages_are_read_back_as_they_were_written() {
     let ticket = ticket_of(B, 3);
     let fetch = Message::Fetch(Fetch { ticket, name: block(1).name, length: 7 });
-    let bytes = postcard::to_allocvec(&fetch).expect("a message can be encoded");
+    let bytes = postcard::to_vec(&fetch).expect("a message can be encoded");
     assert_eq!(postcard::from_bytes::<Message>(&bytes), Ok(fetch));
     let header = BulkHeader::Push { ticket, name: block(1).name };
-    let bytes = postcard::to_allocvec(&header).expect("a header can be encoded");
+    let bytes = postcard::to_vec(&header).expect("a header can be encoded");
     assert_eq!(postcard::from_bytes::<BulkHeader>(&bytes), Ok(header));
 }
 

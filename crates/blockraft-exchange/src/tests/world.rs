@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 
 use blockraft_blocks::{HashCode, Multihash};
 use blockraft_types::NodeId;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use self::event::Event;

@@ -8,7 +8,7 @@ use blockraft_graph::directory::DirectoryBuilder;
 use blockraft_graph::file::FileBuilder;
 use blockraft_graph::profile::Profile;
 use rand_chacha::ChaCha20Rng;
-use rand_chacha::rand_core::{RngCore, SeedableRng};
+use rand_chacha::rand_core::{Rng, SeedableRng};
 
 const KIB: u64 = 1 << 10;
 

@@ -18,7 +18,7 @@ fn mutated_tables_give_a_consistent_log_or_none() {
     entries.iter().for_each(|entry| state.append(entry).unwrap());
     let frame = Frame::encode(SALT, 1, 1, &[Change { group: BUSY, state, entries: entries.iter().collect() }]);
     let stored: Vec<u8> = frame.parts()[1..].iter().flat_map(|part| part.to_vec()).collect();
-    check_parser(&[postcard::to_extend(&frame.table, Vec::new()).unwrap()], |table| {
+    check_parser(&[postcard::to_vec(&frame.table).unwrap()], |table| {
         let table = sealed(table);
         let header = sealed(&[SALT.0, 1, 1, table.len() as u64].map(u64::to_le_bytes).concat());
         assert_eq!(header.len(), HEADER_BYTES);
@@ -38,7 +38,7 @@ fn mutated_tables_give_a_consistent_log_or_none() {
 fn mutated_heads_belong_to_one_index_and_one_segment() {
     let entries = batch(BUSY, BIRTH, Term(1), 9).entries;
     let index = LogIndex(2);
-    check_parser(&[postcard::to_extend(&entries[1].head, Vec::new()).unwrap()], |head| {
+    check_parser(&[postcard::to_vec(&entries[1].head).unwrap()], |head| {
         let stored = sealed(head).into();
         let size = Size { head_bytes: head.len() as u32 + 16, body_bytes: 0 };
         assert_eq!(decode_entry(Salt(SALT.0 + 1), index, size, &stored), None);

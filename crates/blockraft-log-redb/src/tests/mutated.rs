@@ -14,7 +14,7 @@ fn mutated_entries_round_trip() {
     let samples = [(EntryKind::Command, &b"body"[..]), (EntryKind::Membership(Box::new(membership)), b"")];
     let samples = samples.map(|(kind, body)| {
         let head = EntryHead::chained(CHAIN, POSITION, kind, body.len() as u32, BodyDigest::of(body));
-        [postcard::to_extend(&head, Vec::new()).unwrap(), body.to_vec()].concat()
+        [postcard::to_vec(&head).unwrap(), body.to_vec()].concat()
     });
     check_parser(&samples, |bytes| {
         let body = postcard::take_from_bytes::<EntryHead>(bytes).map_or(&[][..], |(_, body)| body);
@@ -31,7 +31,7 @@ fn mutated_entries_round_trip() {
 fn mutated_group_records_belong_to_one_group() {
     let hard_state = HardState { term: Term(4), voted_for: Some(NodeId(2)) };
     let sample = (GroupId(7), 300_u64, hard_state, POSITION, CHAIN, LogIndex(400));
-    check_parser(&[postcard::to_extend(&sample, Vec::new()).unwrap()], |bytes| {
+    check_parser(&[postcard::to_vec(&sample).unwrap()], |bytes| {
         let row = [bytes, BodyDigest::of(bytes).as_bytes()].concat();
         let is_accepted = GroupRecord::decode(GroupId(7), &row).is_some();
         assert!(!is_accepted || GroupRecord::decode(GroupId(6), &row).is_none());

@@ -14,7 +14,7 @@ mod volumes;
 use blockraft_test_inputs::{replay_hint, rounds, seeds};
 use blockraft_testkit::Simulation;
 use blockraft_testkit::rand::rngs::StdRng;
-use blockraft_testkit::rand::{Rng, SeedableRng};
+use blockraft_testkit::rand::{RngExt, SeedableRng};
 use futures::executor::block_on;
 use futures::future::join_all;
 

@@ -28,7 +28,7 @@ pub(super) fn salvaged_blocks_survive_a_power_cut() {
 #[test]
 pub(super) fn a_fetched_block_is_missing_until_it_is_flushed() {
     let ((blocks, _), keys) = (with_list(), vec![Key::new(&cid(1).to_bytes())]);
-    let response = with([1]).0.0.respond(&postcard::to_extend(&keys, Vec::new()).unwrap());
+    let response = with([1]).0.0.respond(&postcard::to_vec(&keys).unwrap());
     assert_eq!(blocks.0.store_response(&keys, &response).unwrap().stored, 1);
     assert_eq!(blocks.missing_blocks(), Some(1));
     blocks.0.flush().unwrap();
@@ -42,7 +42,7 @@ pub(super) fn a_block_is_not_stored_before_the_check_after_a_start_has_ended() {
     restore(&mut blocks, &bytes(source.local_snapshot().unwrap())).unwrap();
     let keys = vec![Key::new(&cid(1).to_bytes())];
     blocks.0.find_missing(&keys).unwrap();
-    let response = source.0.respond(&postcard::to_extend(&keys, Vec::new()).unwrap());
+    let response = source.0.respond(&postcard::to_vec(&keys).unwrap());
     assert_eq!(blocks.0.store_response(&keys, &response).unwrap().unstored, keys);
     store.assert_holds([]);
 }

@@ -10,7 +10,7 @@ use blockraft_table::memory::Fault;
 use blockraft_table::table::{FlushError, Pair, ReadError, WriteError};
 use blockraft_table::{KeyRange, MemoryTable, Table, View, WriteBatch};
 use blockraft_testkit::rand::rngs::StdRng;
-use blockraft_testkit::rand::{Rng, SeedableRng};
+use blockraft_testkit::rand::{RngExt, SeedableRng};
 
 use crate::blocks::Blocks;
 use crate::copies::backpressure;

@@ -74,7 +74,7 @@ fn replica(numbers: [u32; 2]) -> (Arc<ByMultihash>, Vec<Key>) {
 #[test]
 fn mutated_repair_requests_get_only_stored_blocks() {
     let (replica, keys) = replica([1, 2]);
-    check_parser(&[postcard::to_extend(&keys, Vec::new()).unwrap()], |request| {
+    check_parser(&[postcard::to_vec(&keys).unwrap()], |request| {
         let response = replica.respond(request);
         let blocks: Vec<Option<&[u8]>> = postcard::from_bytes(&response).unwrap();
         assert!(blocks.iter().flatten().all(|bytes| matches!(bytes, [b'1' | b'2'])));

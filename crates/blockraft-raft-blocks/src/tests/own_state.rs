@@ -8,7 +8,7 @@ use blockraft_raft::{App, Deduplicated, ErrorKind, Request, SnapshotPurpose};
 use blockraft_table::MemoryTable;
 use blockraft_testkit::Simulation;
 use blockraft_testkit::rand::rngs::StdRng;
-use blockraft_testkit::rand::{Rng, SeedableRng};
+use blockraft_testkit::rand::{RngExt, SeedableRng};
 use bytes::Bytes;
 use cid::Cid;
 use serde::{Deserialize, Serialize};

@@ -49,7 +49,7 @@ impl StoredType {
         let compare = |old: &Shape, new: &Shape| {
             let mut merged = new.clone();
             merged.succeed(old, "").map(|()| merged).map_err(|change| {
-                let digest = xxh3_64(&postcard::to_extend(&(role, old, new), Vec::new()).unwrap_or_default());
+                let digest = xxh3_64(&postcard::to_vec(&(role, old, new)).unwrap_or_default());
                 Change {
                     text: format!("the {role} type `{}` has changed: {change}", self.name),
                     id: format!("{digest:016x}"),

@@ -6,7 +6,7 @@ use blockraft_test_inputs::rounds;
 use blockraft_transport::Network;
 use blockraft_types::LogIndex;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use crate::app::App;
 use crate::error::{Error, ErrorKind};

@@ -11,7 +11,7 @@ use blockraft_blocks::{Block, BlockStore, HashCode};
 use blockraft_blocks_segment::{Options, SegmentStore};
 use blockraft_test_inputs::rounds;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use tokio::time::timeout;
 
 use super::stored_cluster::{BLOCKS, COMPACTING, PATIENCE, StoredCluster, blocks, files, serves_all, stop, until};

@@ -10,7 +10,7 @@ use std::time::UNIX_EPOCH;
 
 use blockraft_raft::{App, Database, Snapshot, SnapshotReader};
 use parking_lot::Mutex;
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 
 use crate::simulation::Simulation;

@@ -6,7 +6,7 @@
 use core::ops::RangeInclusive;
 use std::sync::mpsc::{self, RecvTimeoutError};
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 
 use crate::simulation::failure::{Breach, Law};

@@ -78,7 +78,7 @@ fn encode<A: App>(app: &A, command: &A::Command) -> Result<(Vec<u8>, u32), Breac
     if version < needed {
         return Err(Law::Versions.broken(format_args!("a command needs version {needed}, but members run {version}")));
     }
-    match postcard::to_allocvec(command) {
+    match postcard::to_vec(command) {
         Ok(bytes) if bytes.len() <= COMMAND_BYTES_MAX => Ok((bytes, needed)),
         Ok(bytes) => Err(Law::Encodes.broken(format_args!("a command has {} bytes", bytes.len()))),
         Err(error) => Err(Law::Encodes.broken(format_args!("postcard can't encode a command: {error}"))),
@@ -177,9 +177,9 @@ pub(crate) trait Replica: Any + Send + Sync {
 
 impl<A: App> Replica for A {
     fn execute(&mut self, batch: &[(LogIndex, Vec<u8>)]) -> Result<Vec<Reply>, Breach> {
-        let decoded = batch.iter().map(|(index, bytes)| match postcard::take_from_bytes(bytes) {
-            Ok((command, [])) => Ok((*index, command)),
-            _ => Err(Law::Encodes.broken("postcard can't decode a command that it has encoded")),
+        let decoded = batch.iter().map(|(index, bytes)| match postcard::from_bytes_exact(bytes) {
+            Ok(command) => Ok((*index, command)),
+            Err(_) => Err(Law::Encodes.broken("postcard can't decode a command that it has encoded")),
         });
         let (mut commands, count) = (decoded.collect::<Result<Vec<_>, _>>()?.into_iter(), batch.len());
         let finding = match self.apply_batch(&mut commands) {

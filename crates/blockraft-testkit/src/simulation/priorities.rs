@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use blockraft_raft::{NodeId, Term};
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 pub(crate) struct Priorities {
     /// By id, repeating. `None` in a run without priorities.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use blockraft_raft::{App, Database, LogIndex, MemoryStorage, Network, NodeId, RaftNode, Snapshot, SnapshotReader};
 use blockraft_test_inputs::{replay_hint, rounds, seeds};
 use blockraft_transport::{Binding, Transport, TransportOpener};
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use tokio::sync::oneshot;
 

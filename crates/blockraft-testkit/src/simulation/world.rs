@@ -9,7 +9,7 @@ use blockraft_raft::{Network, NodeId, RaftConfig, Tasks};
 use blockraft_transport::Faults;
 use parking_lot::{Mutex, MutexGuard};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, Sleep, sleep};
 

@@ -86,7 +86,7 @@ impl MemberReport {
     /// Sets what [`keys`](Self::keys) returns.
     #[doc(hidden)]
     pub fn set_keys(&mut self, keys: Option<&KeyReport>) {
-        let bytes = postcard::to_extend(&keys, Vec::new()).ok();
+        let bytes = postcard::to_vec(&keys).ok();
         self.extension = bytes.filter(|bytes| bytes.len() <= EXTENSION_BYTES_MAX).unwrap_or_default();
     }
 
@@ -119,7 +119,7 @@ impl MemberReport {
     /// Replaces the later fields of the extension. Drops the keys if both don't fit.
     fn set_after_keys(&mut self, fields: &impl Serialize) {
         let encode = |keys: Option<KeyReport>| {
-            postcard::to_extend(&(keys, fields), Vec::new()).ok().filter(|bytes| bytes.len() <= EXTENSION_BYTES_MAX)
+            postcard::to_vec(&(keys, fields)).ok().filter(|bytes| bytes.len() <= EXTENSION_BYTES_MAX)
         };
         self.extension = encode(self.keys()).or_else(|| encode(None)).unwrap_or_default();
     }
@@ -176,7 +176,7 @@ mod tests {
 
     #[test]
     fn a_report_has_golden_bytes_and_may_be_extended() {
-        let mut bytes = postcard::to_extend(&sample(), Vec::new()).unwrap();
+        let mut bytes = postcard::to_vec(&sample()).unwrap();
         assert!(bytes.ends_with(&[1, b'r', 4, 0, 0, 0, 0, 1, 5, 1, 6, 1, 1, 1, 7, 1, b'a', 0, 0]), "{bytes:?}");
         bytes.pop();
         bytes.extend([2, 8, 9]);
@@ -220,7 +220,7 @@ mod tests {
 
     #[test]
     fn mutated_reports_are_read_or_rejected() {
-        let bytes = postcard::to_extend(&sample(), Vec::new()).unwrap();
+        let bytes = postcard::to_vec(&sample()).unwrap();
         check_parser(&[bytes], |bytes| postcard::from_bytes::<MemberReport>(bytes).is_ok());
     }
 }

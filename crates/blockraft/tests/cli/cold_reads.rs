@@ -10,7 +10,7 @@ use blockraft_client::{Client, ClientConfig, Consistency};
 use blockraft_node::ColdPolicy;
 use blockraft_server::Server;
 use rand::rngs::StdRng;
-use rand::{RngCore, SeedableRng};
+use rand::{Rng, SeedableRng};
 
 use crate::bucket::new_bucket;
 use crate::harness::{PATIENCE, run_in, wait_until};

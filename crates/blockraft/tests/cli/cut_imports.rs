@@ -6,7 +6,7 @@ use std::process::Stdio;
 
 use blockraft_blocks::{Block, Codec, HashCode};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use crate::harness::{LoneNode, program, run_in};
 use crate::trio::Trio;

@@ -5,7 +5,7 @@ use std::io::{BufReader, Read, Write};
 use std::time::Instant;
 
 use rand::rngs::StdRng;
-use rand::{RngCore, SeedableRng};
+use rand::{Rng, SeedableRng};
 use ring::digest::{Context, SHA256};
 use xtask::live::reply::{Reply, connect, request_head};
 

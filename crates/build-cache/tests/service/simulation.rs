@@ -14,7 +14,7 @@ use build_cache::logic::Logic;
 use build_cache::records::{
     Lease, LeaseId, Object, ObjectId, USAGE_KEY, Usage, chunk, cost, get, lease_key, object_key, scan, set, usage,
 };
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 

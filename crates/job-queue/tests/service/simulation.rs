@@ -6,7 +6,7 @@ use blockraft_raft::{Deduplicated, Request};
 use blockraft_testkit::Simulation;
 use job_queue::command::{Command, Job};
 use job_queue::queue::Queue;
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use redb::backends::InMemoryBackend;

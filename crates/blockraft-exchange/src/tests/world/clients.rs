@@ -1,6 +1,6 @@
 //! Requests of clients, and their way to the leader.
 
-use rand::Rng;
+use rand::RngExt;
 
 use super::World;
 use super::event::{Event, What};

@@ -1,7 +1,7 @@
 //! An omniscient model of consensus: only the contents of the logs matter.
 
 use blockraft_types::{LogIndex, Term};
-use rand::Rng;
+use rand::RngExt;
 
 use super::World;
 use super::event::{Event, What};

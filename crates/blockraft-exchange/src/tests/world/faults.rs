@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use blockraft_types::{BootNonce, LogIndex, Membership};
-use rand::Rng;
+use rand::RngExt;
 
 use super::World;
 use super::event::{Event, What};

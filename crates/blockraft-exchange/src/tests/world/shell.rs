@@ -2,7 +2,7 @@
 
 use blockraft_blocks::Multihash;
 use blockraft_types::LogIndex;
-use rand::Rng;
+use rand::RngExt;
 
 use super::World;
 use super::event::{Event, What};

@@ -11,7 +11,7 @@ use blockraft_transport::{Faults, Network, Transport};
 use blockraft_types::NodeId;
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use tempfile::TempDir;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, sleep_until};

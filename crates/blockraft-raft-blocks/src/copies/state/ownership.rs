@@ -33,7 +33,7 @@ impl Record {
     }
 
     pub(crate) fn encode(&self) -> io::Result<Vec<u8>> {
-        postcard::to_extend(self, vec![VERSION]).map_err(io::Error::other)
+        postcard::to_vec(&(VERSION, self)).map_err(io::Error::other)
     }
 
     /// The label for the next claim.

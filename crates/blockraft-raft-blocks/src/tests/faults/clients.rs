@@ -6,7 +6,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use blockraft_raft::{ErrorKind, RaftNode};
-use blockraft_testkit::rand::Rng;
+use blockraft_testkit::rand::RngExt;
 use blockraft_testkit::rand::rngs::StdRng;
 use blockraft_testkit::rand::seq::{IndexedRandom, IteratorRandom};
 use cid::Cid;

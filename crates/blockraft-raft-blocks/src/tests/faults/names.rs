@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use blockraft_raft::RaftNode;
-use blockraft_testkit::rand::Rng;
+use blockraft_testkit::rand::RngExt;
 use blockraft_testkit::rand::rngs::StdRng;
 use blockraft_testkit::rand::seq::IndexedRandom;
 use cid::Cid;

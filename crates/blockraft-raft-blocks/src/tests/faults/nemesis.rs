@@ -11,7 +11,7 @@ use blockraft_raft::{Error, ErrorKind, NodeId, Work};
 use blockraft_table::memory;
 use blockraft_testkit::rand::rngs::StdRng;
 use blockraft_testkit::rand::seq::IndexedRandom;
-use blockraft_testkit::rand::{Rng, SeedableRng};
+use blockraft_testkit::rand::{RngExt, SeedableRng};
 use futures::FutureExt;
 use futures::future::OptionFuture;
 use parking_lot::Mutex;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use blockraft_raft::{RaftNode, SnapshotPurpose};
-use blockraft_testkit::rand::Rng;
+use blockraft_testkit::rand::RngExt;
 use blockraft_testkit::rand::seq::IteratorRandom;
 use tokio::time::Instant;
 

@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::rc::Rc;
 
 use blockraft_raft::{NodeId, RaftNode};
-use blockraft_testkit::rand::Rng;
+use blockraft_testkit::rand::RngExt;
 use blockraft_testkit::rand::seq::{IndexedRandom, IteratorRandom};
 use tokio::time::{Instant, timeout};
 

@@ -1,7 +1,7 @@
 //! Members that start on the wrong volume. The right one returns before the next fault.
 
 use blockraft_raft::NodeId;
-use blockraft_testkit::rand::Rng;
+use blockraft_testkit::rand::RngExt;
 use blockraft_testkit::rand::seq::IteratorRandom;
 use cid::Cid;
 use tokio::time::Instant;

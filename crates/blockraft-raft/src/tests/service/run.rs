@@ -9,7 +9,7 @@ use blockraft_transport::{Binding, PathStatus, PeerStatus, SendError, Transport,
 use blockraft_types::NodeId;
 use bytes::Bytes;
 use parking_lot::Mutex;
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;

@@ -4,7 +4,7 @@
 
 use core::ops::Range;
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 
 #[derive(Debug)]

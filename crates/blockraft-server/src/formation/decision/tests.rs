@@ -2,7 +2,7 @@
 
 use blockraft_types::{Incarnation, NodeId};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use super::{Decider, Round, Step};
 use crate::data_dir::NodeFile;

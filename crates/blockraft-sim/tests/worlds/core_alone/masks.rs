@@ -5,7 +5,7 @@
 
 use blockraft_test_inputs::rounds;
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{RngCore, SeedableRng};
+use rand_chacha::rand_core::{Rng, SeedableRng};
 
 use crate::core_alone::cluster::{Cluster, ELECTION_TICKS};
 use crate::core_alone::ours::Ours;

@@ -1,7 +1,7 @@
 //! The events of a run, drawn from a seed.
 
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{RngCore, SeedableRng};
+use rand_chacha::rand_core::{Rng, SeedableRng};
 
 /// An event for both clusters, after which no message is on its way.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -116,7 +116,7 @@ fn the_status_of_a_later_release_is_read() {
         numbers.push(Some(42));
         texts.push(Some("new".to_owned()));
     }
-    let bytes = postcard::to_extend(&later, Vec::new()).unwrap();
+    let bytes = postcard::to_vec(&later).unwrap();
     let read: (BucketStatus, _) = postcard::take_from_bytes(&bytes).unwrap();
     assert_eq!((read.0, read.1.len()), (BucketStatus { phase: BucketPhase::Unknown, ..status() }, 0));
 }

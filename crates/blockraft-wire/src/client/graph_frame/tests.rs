@@ -122,7 +122,7 @@ fn changes_in_a_session_are_written_as_ever() {
     let turn = Turns::new(SessionId { opened: LogIndex(3), number: 0 }).turn(Sequence(9));
     for (change, bytes) in golden {
         let operation = GraphOperation::InSession { turn, change: Box::new(change) };
-        assert_eq!(postcard::to_allocvec(&operation).unwrap(), [&[17, 3, 0, 9, 1], bytes].concat());
+        assert_eq!(postcard::to_vec(&operation).unwrap(), [&[17, 3, 0, 9, 1], bytes].concat());
         let request = GraphRequest { position: AT, operation };
         let (head, tail) = request.encode().unwrap().into_parts();
         assert_eq!(GraphRequest::decode_parts(head, tail).unwrap(), request);
@@ -139,7 +139,7 @@ fn requests_about_owners_searches_and_versions_have_golden_bytes() {
         (GraphOperation::SearchPins(search, Some("o".into())), &[21, 1, b't', 1, 1, 1, b'a', 1, 1, b'o']),
         (GraphOperation::KeptVersions("r".into()), &[22, 1, b'r']),
     ] {
-        assert_eq!(postcard::to_allocvec(&operation).unwrap(), golden);
+        assert_eq!(postcard::to_vec(&operation).unwrap(), golden);
         let request = GraphRequest { position: AT, operation };
         let (head, tail) = request.encode().unwrap().into_parts();
         assert_eq!(GraphRequest::decode_parts(head, tail).unwrap(), request);
@@ -182,7 +182,7 @@ fn answers_about_owners_searches_and_versions_have_golden_bytes() {
         (GraphAnswer::KeptVersions(KeptVersions { asked: 2, in_force: 3, is_site: true }), &[28, 2, 3, 1]),
         (GraphAnswer::ExpirySet { existed: true }, &[29, 1]),
     ] {
-        assert_eq!(postcard::to_allocvec(&answer).unwrap(), golden);
+        assert_eq!(postcard::to_vec(&answer).unwrap(), golden);
         let response = GraphResponse::Answered { position: AT, answer };
         let (head, tail) = response.encode().unwrap().into_parts();
         assert_eq!(GraphResponse::decode_parts(head, tail).unwrap(), response);
@@ -247,8 +247,8 @@ fn a_longer_name_than_a_reference_may_have_is_not_written() {
 #[test]
 fn requests_and_answers_keep_the_numbers_of_their_kinds() {
     // The number stands behind the number of the graph operations: a new variant in between would change them.
-    let operation = postcard::to_allocvec(&GraphOperation::ChangeReference(change("a"))).unwrap();
-    let answer = postcard::to_allocvec(&GraphAnswer::ReferenceDiffers).unwrap();
+    let operation = postcard::to_vec(&GraphOperation::ChangeReference(change("a"))).unwrap();
+    let answer = postcard::to_vec(&GraphAnswer::ReferenceDiffers).unwrap();
     assert_eq!((operation.first(), answer.as_slice()), (Some(&9), &[15][..]));
 }
 

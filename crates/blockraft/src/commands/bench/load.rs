@@ -9,7 +9,7 @@ use std::time::Instant;
 use blockraft_blocks::{Block, HashCode, Multihash};
 use blockraft_client::{Client, Consistency};
 use parking_lot::Mutex;
-use rand::RngCore;
+use rand::Rng;
 use tokio::task::JoinSet;
 
 /// The load of a measurement.
