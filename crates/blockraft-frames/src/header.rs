@@ -46,7 +46,10 @@ impl HeaderWriter {
         Self { bytes }
     }
 
-    pub(crate) fn put<T: Serialize + ?Sized>(mut self, value: &T) -> Result<Self, SerializerError<Infallible, Infallible>> {
+    pub(crate) fn put<T: Serialize + ?Sized>(
+        mut self,
+        value: &T,
+    ) -> Result<Self, SerializerError<Infallible, Infallible>> {
         postcard::to_extend(value, &mut self.bytes)?;
         Ok(self)
     }

@@ -8,8 +8,6 @@ use std::sync::Arc;
 use blockraft_raft::{App, Builder, RaftNode};
 use blockraft_transport::{Binding, Transport, TransportOpener};
 use blockraft_types::NodeId;
-use rand::SeedableRng;
-use rand::rngs::StdRng;
 use tracing::{Instrument, error_span};
 
 use crate::claim::Claim;

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use blockraft_blocks::{Block, HashCode, Multihash};
 use bytes::Bytes;
-use rand::{RngExt, Rng, SeedableRng};
+use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use crate::history::Key;

@@ -12,8 +12,8 @@ use blockraft_peers::guarded::Guarded;
 use blockraft_peers::known_members::KnownMembers;
 use blockraft_transport::{Binding, Peer, Transport, TransportOpener};
 use blockraft_types::{BootNonce, Incarnation, NodeId};
+use rand::RngExt;
 use rand::rngs::StdRng;
-use rand::{RngExt, SeedableRng};
 use tokio::sync::oneshot;
 use tokio::task::spawn_blocking;
 

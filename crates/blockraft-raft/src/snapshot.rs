@@ -130,7 +130,7 @@ pub(crate) fn encode_readable<T: Serialize + DeserializeOwned>(value: &T) -> io:
 }
 
 /// As [`encode_readable`], at the end of `bytes`.
-pub(crate) fn append_readable<T: Serialize + DeserializeOwned>(value: &T, mut bytes: Vec<u8>) -> io::Result<Vec<u8>> {
+pub(crate) fn append_readable<T: Serialize + DeserializeOwned>(value: &T, bytes: Vec<u8>) -> io::Result<Vec<u8>> {
     let start = bytes.len();
     let with_advice = |error: io::Error| io::Error::new(error.kind(), format!("{error}; {UNSUPPORTED}"));
     let bytes = append_encoded(value, bytes).map_err(with_advice)?;
@@ -142,7 +142,7 @@ pub(crate) fn encode<T: Serialize>(value: &T) -> io::Result<Vec<u8>> {
     append_encoded(value, Vec::with_capacity(64))
 }
 
-pub(crate) fn append_encoded<T: Serialize>(value: &T, bytes: Vec<u8>) -> io::Result<Vec<u8>> {
+pub(crate) fn append_encoded<T: Serialize>(value: &T, mut bytes: Vec<u8>) -> io::Result<Vec<u8>> {
     match postcard::to_extend(value, &mut bytes) {
         Ok(()) => Ok(bytes),
         Err(SerializerError::SeqLengthUnknown) => Err(invalid::<T>("encode", "a sequence or map has no known length")),

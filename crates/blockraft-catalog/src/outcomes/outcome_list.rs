@@ -33,9 +33,7 @@ impl AnyOutcome {
             Self::Graph(outcome) => WireOutcome::Graph(*outcome),
         };
         let outcomes: Vec<WireOutcome> = outcomes.iter().map(outcome).collect();
-        postcard::to_vec(&(GRAPH_VERSION, outcomes))
-            .expect("an outcome has no value that postcard refuses")
-            .into()
+        postcard::to_vec(&(GRAPH_VERSION, outcomes)).expect("an outcome has no value that postcard refuses").into()
     }
 
     /// Decodes the output of [`encode_list`](Self::encode_list) for the entry at `position`.

@@ -24,8 +24,7 @@ fn the_largest_block_fills_a_transfer_of_its_own() {
     let (large, bytes) = zeros(BLOCK_BYTES_MAX);
     store.overwrite(&large, Some(bytes));
     blocks.apply(Change::adopt(large, None));
-    let respond =
-        |cids: [Cid; 2]| blocks.0.respond(&postcard::to_vec(&cids.map(|cid| key(&cid))[..]).unwrap());
+    let respond = |cids: [Cid; 2]| blocks.0.respond(&postcard::to_vec(&cids.map(|cid| key(&cid))[..]).unwrap());
     assert_eq!(respond([cid(1), large]), b"\x01\x01\x011"[..]);
     assert_eq!(respond([large, cid(1)]).len(), BULK_BODY_BYTES_MAX);
 }

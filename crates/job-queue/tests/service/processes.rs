@@ -12,8 +12,7 @@ use crate::group::{CURRENT, Group, Member, OLD, wait_until};
 
 #[test]
 fn a_rolling_upgrade_enables_the_new_command_only_after_the_last_member() {
-    let old_decodes =
-        |command| postcard::from_bytes::<old::OldCommand>(&postcard::to_vec(&command).unwrap()).is_ok();
+    let old_decodes = |command| postcard::from_bytes::<old::OldCommand>(&postcard::to_vec(&command).unwrap()).is_ok();
     assert!(old_decodes(Command::Expire { now_ms: 1 }));
     assert!(!old_decodes(Command::Cancel { id: 1 }));
 
