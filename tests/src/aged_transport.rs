@@ -3,13 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use blockraft_exchange::message::{BulkHeader, Message};
 use blockraft_transport::hooked::Hooks;
-use blockraft_transport::{Bulk, SendError, Transport};
+use blockraft_transport::{Bulk, Transport};
 use blockraft_types::NodeId;
-use blockraft_wire::Kind;
-use blockraft_wire::frame::{self, DecodeError};
-use bytes::Bytes;
 
 /// The versions of the protocol that nodes find at peers: first the node, then the peer.
 #[derive(Clone, Debug, Default)]
@@ -21,7 +17,6 @@ pub struct Versions {
 /// The frames of the data plane on their way to one node.
 #[derive(Debug, Default)]
 struct Receiver {
-    newer_frames: u64,
     transfers: u64,
     damages_next: bool,
 }
@@ -42,12 +37,6 @@ impl Versions {
             Some(version) => drop(found.insert((node, peer), version)),
             None => drop(found.remove(&(node, peer))),
         }
-    }
-
-    /// How many frames of the data plane were sent to `peer` in a form that version 1 lacks.
-    #[must_use]
-    pub fn newer_frames(&self, peer: NodeId) -> u64 {
-        self.receivers().entry(peer).or_default().newer_frames
     }
 
     /// How many bulk transfers were sent to `peer`.
@@ -75,18 +64,7 @@ impl<T: Transport> Hooks for AgedTransport<T> {
         &self.inner
     }
 
-    fn send(&self, to: NodeId, frame: Bytes) -> Result<(), SendError> {
-        if frame::kind(&frame) == Ok(Kind::Exchange)
-            && is_newer(frame::decode::<Message>(Kind::Exchange, frame.clone()))
-        {
-            self.versions.receivers().entry(to).or_default().newer_frames += 1;
-        }
-        self.inner.send(to, frame)
-    }
-
     async fn passes_bulk(&self, to: NodeId, transfer: &mut Bulk) -> bool {
-        let is_newer = is_newer(frame::decode::<BulkHeader>(Kind::Exchange, transfer.header.clone()));
-        self.versions.receivers().entry(to).or_default().newer_frames += u64::from(is_newer);
         self.versions.receivers().entry(to).or_default().transfers += 1;
         if core::mem::take(&mut self.versions.receivers().entry(to).or_default().damages_next) {
             transfer.body = transfer.body.iter().map(|byte| !byte).collect();
@@ -101,9 +79,4 @@ impl<T: Transport> Hooks for AgedTransport<T> {
     fn wire_version(&self, peer: NodeId) -> u16 {
         self.versions.get(self.node, peer).unwrap_or_else(|| self.inner.wire_version(peer))
     }
-}
-
-/// Version 1 reads a single message or header, with nothing behind it.
-fn is_newer<T>(decoded: Result<(T, Bytes), DecodeError>) -> bool {
-    !decoded.is_ok_and(|(_, rest)| rest.is_empty())
 }

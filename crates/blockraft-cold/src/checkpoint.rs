@@ -10,7 +10,6 @@
 
 mod survey;
 
-use blockraft_catalog::ClusterVersion;
 use blockraft_catalog::cold::{Backfill, Checkpoint, CheckpointState, ColdChange, HistoryChange, Phase, Stamp};
 use blockraft_objects::ErrorKind;
 use blockraft_packs::chunk;
@@ -44,7 +43,7 @@ pub(crate) struct Checkpointer {
 impl Checkpointer {
     pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
         trust_own_catalog(round)?;
-        if round.tier.history.is_none() && ClusterVersion::Upkeep <= round.host.rows().cluster_version()?.value {
+        if round.tier.history.is_none() {
             return point::change(round, HistoryChange::Keep).await.map(|_| 0);
         }
         let removed = match self.survey.refresh(round, &mut self.parents.chunks).await {

@@ -176,7 +176,7 @@ impl Folder {
     }
 
     /// The key of another cluster's marker. The first cluster's marker can return after a takeover, through a copy of the
-    /// prefix or through `bucket attach` of release 0.2.0.
+    /// prefix.
     pub(crate) async fn rival(&self) -> Result<Option<String>, ColdError> {
         let other = |name: &str| Some(format!("{HOLDERS}/{name}")).filter(|key| *key != self.marker);
         if let Some((key, _)) = self.list(HOLDERS, other).await?.pop_first() {

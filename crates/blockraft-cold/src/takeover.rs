@@ -26,7 +26,7 @@ use blockraft_packs::forks::{FORKS, origins, parse_fork};
 use blockraft_packs::layout::{CATALOGS, CLUSTER_MARKER, HOLDERS, MANIFESTS, PACKS, POINTS, PackId};
 use blockraft_packs::manifest;
 use bytes::Bytes;
-use futures::future::{BoxFuture, try_join_all};
+use futures::future::BoxFuture;
 
 use crate::error::ColdError;
 use crate::folder::{CALL, Folder, PROBES, epoch_of, origin_of};
@@ -48,9 +48,8 @@ impl Folder {
     /// [`ColdError::InUse`] if another cluster shows a sign of life. That cluster keeps the folder.
     /// [`ColdError::Outdated`] if the folder lacks the manifest of `id`.
     pub async fn take_over(&self, id: &str, epoch: Epoch, hearing: Hearing) -> Result<ColdChange, ColdError> {
-        let in_use = || ColdError::InUse { folder: self.name.clone() };
-        if self.is_answered(&[CALL.to_owned()], hearing).await? {
-            return Err(in_use());
+        if self.is_answered(hearing).await? {
+            return Err(ColdError::InUse { folder: self.name.clone() });
         }
         self.check_manifest(id).await?;
         // The put precedes the listing: of two takeovers, at least one sees and removes the other's marker.
@@ -58,13 +57,6 @@ impl Folder {
         let holders = self.names(HOLDERS).await?.into_iter().map(|name| format!("{HOLDERS}/{name}"));
         for marker in holders.chain([CLUSTER_MARKER.to_owned()]).filter(|marker| *marker != self.marker) {
             self.delete_signal(&marker).await?;
-        }
-        // Release 0.2.0 knows no calls and no points. But a member that misses its marker replaces and deletes its probe.
-        let probes: Vec<String> = (1..=OLD_MEMBERS_MAX).map(|node| node.to_string()).collect();
-        if self.names(POINTS).await?.is_empty() && self.is_answered(&probes, hearing).await? {
-            Self { marker: CLUSTER_MARKER.to_owned(), ..self.clone() }.mark().await?;
-            self.delete_signal(&self.marker).await?;
-            return Err(in_use());
         }
         // A manifest goes before its packs. So no DELETE that is still under way takes a block's last copy.
         self.check_manifest(id).await?;
@@ -86,7 +78,7 @@ impl Folder {
         let Some(epoch) = epoch_of(holder).filter(|_| holders.len() == 1) else {
             return refusal("several clusters or an unknown one claim this prefix: use `blockraft backup restore`");
         };
-        if self.is_answered(&[CALL.to_owned()], hearing).await? {
+        if self.is_answered(hearing).await? {
             return refusal("the new cluster is running: stop all its members permanently");
         }
         let mut states = self.list(MANIFESTS, manifest::parse_id).await?;
@@ -147,21 +139,21 @@ impl Folder {
         })
     }
 
-    /// Leaves probes with these names, and tells whether a member deletes one in time.
-    async fn is_answered(&self, names: &[String], Hearing { time, sleep }: Hearing) -> Result<bool, ColdError> {
+    /// Leaves a call, and tells whether a member deletes it in time.
+    async fn is_answered(&self, Hearing { time, sleep }: Hearing) -> Result<bool, ColdError> {
         if time.is_zero() {
             return Ok(false);
         }
-        let keys: Vec<String> = names.iter().map(|name| format!("{PROBES}/{name}")).collect();
-        try_join_all(keys.iter().map(|key| self.put_unmarked(key, Bytes::from_static(b"\n")))).await?;
-        let (mut left, mut is_answered) = (time, false);
+        let key = format!("{PROBES}/{CALL}");
+        self.put_unmarked(&key, Bytes::from_static(b"\n")).await?;
+        let mut left = time;
+        let mut is_answered = false;
         while !left.is_zero() && !is_answered {
             sleep(left.min(LOOK_PAUSE)).await;
             left = left.saturating_sub(LOOK_PAUSE);
-            let found = self.names(PROBES).await?;
-            is_answered = names.iter().any(|name| !found.contains(name));
+            is_answered = !self.names(PROBES).await?.contains(CALL);
         }
-        try_join_all(keys.iter().map(|key| self.delete_unmarked(key))).await?;
+        self.delete_unmarked(&key).await?;
         Ok(is_answered)
     }
 
@@ -186,9 +178,6 @@ fn time_of(id: &str) -> u64 {
 const TIME_BITS: u32 = 37;
 
 const LOOK_PAUSE: Duration = Duration::from_secs(1);
-
-/// The greatest id of a member of release 0.2.0 whose answer is heard.
-const OLD_MEMBERS_MAX: u64 = 32;
 
 /// No log is so long. The random name of a backup's pack seldom passes for a smaller position.
 const ENTRIES_MAX: u64 = 1 << 40;

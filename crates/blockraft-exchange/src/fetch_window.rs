@@ -1,7 +1,7 @@
 //! The number of fetches in flight, adapted to the line and to the peers.
 //!
 //! Small blocks need thousands of fetches in flight to share frames, reads and syncs. On a narrow line so many fetches
-//! would time out and be answered twice, and peers of release 0.1.0 refuse all but 32.
+//! would time out and be answered twice.
 
 use crate::config::Config;
 

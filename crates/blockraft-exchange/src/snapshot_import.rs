@@ -42,6 +42,7 @@ pub(crate) struct SnapshotImport {
     /// The installed snapshot; the exporting peer keeps its log after the snapshot until the local log has caught up.
     followed: Option<Followed>,
     imported: u64,
+    snapshot_blocks: u64,
 }
 
 /// What the attempts since the first offer have met.
@@ -194,6 +195,7 @@ impl SnapshotImport {
             leftovers: Leftovers::Possible,
             followed: None,
             imported: 0,
+            snapshot_blocks: 0,
         }
     }
 
@@ -339,6 +341,8 @@ impl SnapshotImport {
         let Stage::Pulling(pull) = &mut self.stage else { return };
         let Some(filling) = pull.chunks.pop_front_if(|filling| filling.handed == Handed::Over) else { return };
         self.imported += filling.chunk.rows.len() as u64;
+        let blocks = filling.chunk.rows.iter().filter(|row| row.named.length > 0).count() as u64;
+        self.snapshot_blocks = filling.chunk.after.map_or(0, |_| self.snapshot_blocks) + blocks;
         // Without this call the ledger would keep a record of every block until the end of the grace period.
         filling.chunk.rows.iter().for_each(|row| round.ledger.created(row.named.name));
         release(&filling, round.ledger);
@@ -481,11 +485,17 @@ impl SnapshotImport {
         self.imported
     }
 
+    /// The number of non-empty blocks of the current snapshot that the state machine has stored.
+    pub(crate) const fn snapshot_blocks(&self) -> u64 {
+        self.snapshot_blocks
+    }
+
     pub(crate) const fn is_idle(&self) -> bool {
         matches!(self.stage, Stage::Idle)
     }
 
     fn clear<P: Payload>(&mut self, round: &mut Round<'_, P>) {
+        self.snapshot_blocks = 0;
         self.leftovers = Leftovers::None;
         round.out.push(Effect::ClearImport);
     }

@@ -47,6 +47,8 @@ pub struct Status {
     pub snapshot_fetch_bytes: u64,
     /// Names imported from snapshots since the start.
     pub imported_names: u64,
+    /// Non-empty blocks imported from the current snapshot.
+    pub snapshot_blocks: u64,
     /// Whether this node is importing a snapshot.
     pub import: SnapshotImportStatus,
     /// Snapshots being exported to other members.
@@ -76,6 +78,8 @@ pub struct Status {
     pub sweep: SweepStatus,
     /// Whether the store accepts writes.
     pub store: StoreStatus,
+    /// The peers that report a full store.
+    pub full_peers: Vec<NodeId>,
 }
 
 /// Leases by purpose.

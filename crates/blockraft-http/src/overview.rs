@@ -136,7 +136,7 @@ fn members(served: &Served, status: &Status, seen: &Observations) -> Vec<Value> 
             (false, false) => "learner",
         };
         let is_connected = peer.is_some_and(|peer| peer.connected.is_some());
-        let release = served.node.release_of(id).filter(|_| is_connected);
+        let release = seen.report(id).map(|report| report.status.release.as_str());
         let mut member = json!({
             "node": id.0,
             "name": names.get(&id),

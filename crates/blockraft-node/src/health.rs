@@ -11,7 +11,6 @@ use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use crate::node::Node;
-use crate::plane::exchange_frame::{PARTS_SINCE, REQUESTS_SINCE, UPKEEP_SINCE};
 use crate::plane::group_gate::Inputs;
 
 impl Node {
@@ -27,7 +26,7 @@ impl Node {
         let exchange = self.shared.exchange.borrow();
         health.lacks_copies |= awaits_copies.unwrap_or(true);
         health.snapshot_blocks =
-            (exchange.import == SnapshotImportStatus::Running).then(|| self.shared.gauges.snapshot_blocks());
+            (exchange.import == SnapshotImportStatus::Running).then_some(exchange.snapshot_blocks);
         health
     }
 
@@ -82,27 +81,13 @@ impl Node {
         reader.are_cold(names).await.into_iter().filter(|is_cold| *is_cold).count() < count
     }
 
-    /// The members with a full store, this node included. Members of release 0.1.0 don't report a full store.
+    /// The members with a full store, this node included.
     #[must_use]
     pub fn full_members(&self) -> Vec<NodeId> {
-        let mut full = self.shared.gauges.full_peers.lock().clone();
-        full.extend((self.shared.exchange.borrow().store == StoreStatus::Full).then_some(self.shared.identity.node));
+        let exchange = self.shared.exchange.borrow();
+        let mut full = exchange.full_peers.clone();
+        full.extend((exchange.store == StoreStatus::Full).then_some(self.shared.identity.node));
         full
-    }
-
-    /// The release series of a connected peer, from the negotiated protocol version. That is never newer than this
-    /// node's. Only for the node's front ends.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn release_of(&self, peer: NodeId) -> Option<&'static str> {
-        match self.shared.transport.wire_version(peer) {
-            // 1 also means that no version has been negotiated.
-            0..=1 => None,
-            2..REQUESTS_SINCE => Some("0.1"),
-            REQUESTS_SINCE..UPKEEP_SINCE => Some("0.2"),
-            UPKEEP_SINCE..PARTS_SINCE => Some("0.3"),
-            PARTS_SINCE.. => Some("0.4+"),
-        }
     }
 
     /// As [`Status::reserve`](crate::Status::reserve), but a [full](Self::full_members) voter counts as far behind.

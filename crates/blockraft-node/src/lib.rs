@@ -146,6 +146,7 @@ mod tasks;
 mod time;
 mod upload;
 mod verdict;
+mod version;
 mod waiting;
 mod work_tracker;
 mod write;

@@ -33,10 +33,8 @@ use crate::gc::collection_policy::Collection;
 use crate::gc::import_watch::Leases;
 use crate::gc::paused_imports::PausedImports;
 use crate::peers::cluster_health::ClusterHealth;
-use crate::peers::releases::Releases;
 use crate::peers::reports::ReportMail;
 use crate::plane::block_writes::{close_at_stop, write_at_stop};
-use crate::plane::gauges::Gauges;
 use crate::read::batch::ReadBatch;
 use crate::read::read_error::ReadError;
 use crate::read::reader::Reader;
@@ -63,14 +61,12 @@ pub(crate) struct Shared {
     pub(crate) identity: Identity,
     pub(crate) driver: NodeDriver,
     pub(crate) requests: NodeRequests,
-    pub(crate) releases: Arc<Releases>,
     pub(crate) request_timeout: Duration,
     pub(crate) election_ticks_min: u32,
     pub(crate) writer: Writer,
     pub(crate) reader: Reader,
     pub(crate) copies: Arc<Copies>,
-    pub(crate) gauges: Arc<Gauges>,
-    pub(crate) rows: CatalogReader<Arc<dyn Table>>,
+    pub(crate) rows: Arc<CatalogReader<Arc<dyn Table>>>,
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) blocks: Arc<dyn BlockStore>,
     pub(crate) inline: Arc<InlinePending>,

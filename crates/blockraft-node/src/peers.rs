@@ -1,12 +1,10 @@
-//! The other members: their messages, batches, releases and lag.
+//! The other members: their messages, batches and lag.
 
 pub(crate) mod cluster_clock;
 pub(crate) mod cluster_health;
 pub(crate) mod commit_notices;
 pub(crate) mod inbox;
 pub(crate) mod proposer;
-pub(crate) mod releases;
 pub(crate) mod replication_lag;
 pub(crate) mod reports;
 pub(crate) mod stop_gate;
-pub(crate) mod upgrade;

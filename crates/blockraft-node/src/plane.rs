@@ -5,7 +5,6 @@ pub(crate) mod deferred_stores;
 pub(crate) mod effect_queue;
 pub(crate) mod effects;
 pub(crate) mod exchange_frame;
-pub(crate) mod gauges;
 pub(crate) mod group_gate;
 pub(crate) mod log_holds;
 pub(crate) mod log_repair;

@@ -7,6 +7,7 @@ use std::sync::atomic::AtomicU64;
 use blockraft_blocks::{BlockStore, VouchedBlock};
 use blockraft_catalog::table::Table;
 use blockraft_catalog::{CatalogReader, SessionLimits, SnapshotImporter};
+use blockraft_cold::Rows;
 use blockraft_driver::{DriverConfig, DriverParts, TimedLog};
 use blockraft_exchange::{Input, Status};
 use blockraft_log::LogStore;
@@ -50,17 +51,14 @@ use crate::peers::cluster_clock::ClusterClock;
 use crate::peers::commit_notices::CommitNotices;
 use crate::peers::inbox::Inbox;
 use crate::peers::proposer::Proposer;
-use crate::peers::releases::Releases;
 use crate::peers::replication_lag::watch_lag;
 use crate::peers::reports::ReportMail;
-use crate::peers::upgrade::finish_upgrade;
 use crate::pins::keeper::keep_pins;
 use crate::pins::linking::LINK_READS_MAX;
 use crate::plane::deferred_stores::DeferredStores;
 use crate::plane::effect_queue::EffectReceiver;
 use crate::plane::effects::Plane;
 use crate::plane::exchange_frame::{ASKER_STATE_SINCE, PARTS_SINCE, WIRE_VERSIONS};
-use crate::plane::gauges::Gauges;
 use crate::plane::group_gate::{GroupGate, Inputs};
 use crate::plane::log_holds::LogHolds;
 use crate::plane::log_repair::LogRepair;
@@ -259,7 +257,6 @@ struct DataPlane {
     applied_feed: Arc<AppliedFeed<VouchedBlock>>,
     inputs: mpsc::UnboundedReceiver<Input<VouchedBlock>>,
     effects: EffectReceiver,
-    gauges: Arc<Gauges>,
     status: watch::Receiver<Status>,
     named: Vec<Spoken>,
 }
@@ -280,7 +277,6 @@ impl Wiring {
             applied_feed: assembly.told,
             inputs: assembly.tellings,
             effects,
-            gauges: Arc::clone(&gate.gauges),
             status: assembly.exchange_status,
             named: assembly.named,
         };
@@ -310,26 +306,20 @@ impl Wiring {
         genesis: Membership,
     ) -> Node {
         let limits = self.limits;
-        let releases = Arc::new(Releases {
-            node: self.identity.node,
-            driver: driver.clone(),
-            transport: Arc::clone(&self.transport),
-            rows: self.rows.clone(),
-        });
+        let rows = Arc::new(self.rows.clone());
         let distance = Distance::over(&self.transport);
-        let proposer = self.proposer(&releases);
+        let proposer = self.proposer(&driver, &rows);
         let put_timer = Arc::clone(&self.put_timer);
         let (writer, commands) = Writer::new(
             limits,
             driver.clone(),
             Arc::clone(&self.waiting),
             Arc::clone(&put_timer),
-            Arc::clone(&self.transport),
             distance.clone(),
             (
                 Fence::new(
                     Arc::clone(&self.bucket.gauge),
-                    Arc::downgrade(&releases),
+                    Arc::downgrade(&rows),
                     self.starts_with_bucket,
                     limits.request_timeout,
                 ),
@@ -340,7 +330,7 @@ impl Wiring {
         let (renewals, renewed) = mpsc::channel(RENEWALS_MAX);
         let collection = Arc::new(Collection::begin());
         let reader = self.reader(&driver, config, Arc::clone(&collection), (rounds, renewals));
-        let (exchange, gauges) = (data_plane.status.clone(), Arc::clone(&data_plane.gauges));
+        let exchange = data_plane.status.clone();
         let copies = Arc::new(Copies::new(reader.clone()));
 
         let tasks = Tasks::new(driver.clone(), &writer.closing);
@@ -376,8 +366,6 @@ impl Wiring {
         let returned = record_return(writer.clone(), reader.clone(), Arc::clone(&proposer));
         tasks.spawn("return", returned);
         tasks.spawn("inbox", inbox.run());
-        let upgrade = finish_upgrade(Arc::clone(&releases), writer.clone());
-        tasks.spawn_finite("upgrade", upgrade);
         tasks.spawn("read index", confirm_rounds(askers, proposer.requests.clone()));
         tasks.spawn("condition", report_condition(proposer.requests.clone()));
         tasks.spawn("replication lag", lag);
@@ -394,12 +382,11 @@ impl Wiring {
         tasks.spawn("put times", trace_times(Arc::clone(&put_timer), driver.clone()));
 
         let dumps = OpenDumps::new(work_token.clone(), self.rows.clone(), self.log_holds.clone(), exchange.clone());
-        let Self { identity, transport, blocks, rows, inline, rollback_guard, verifier, .. } = self;
+        let Self { identity, transport, blocks, inline, rollback_guard, verifier, .. } = self;
         let shared = Shared {
             identity,
             driver,
             requests: proposer.requests.clone(),
-            releases,
             request_timeout: limits.request_timeout,
             election_ticks_min: config.replica.core.options().election_ticks_min,
             leases,
@@ -410,7 +397,6 @@ impl Wiring {
             writer,
             reader,
             copies,
-            gauges,
             rows,
             transport,
             blocks,
@@ -444,10 +430,10 @@ impl Wiring {
         Node { shared }
     }
 
-    fn proposer(&self, releases: &Arc<Releases>) -> Arc<Proposer> {
-        let (driver, guard) = (releases.driver.clone(), Arc::clone(&self.rollback_guard));
+    fn proposer(&self, driver: &NodeDriver, rows: &Arc<Rows>) -> Arc<Proposer> {
+        let (driver, guard) = (driver.clone(), Arc::clone(&self.rollback_guard));
         let requests = Requests::new(driver, guard, self.limits.request_timeout, ASKER_STATE_SINCE);
-        Arc::new(Proposer::new(requests, Arc::clone(&self.decoded), Arc::downgrade(releases)))
+        Arc::new(Proposer::new(requests, Arc::clone(&self.decoded), Arc::downgrade(rows)))
     }
 
     fn reader(
@@ -515,7 +501,7 @@ impl Wiring {
         scrub: watch::Sender<ScrubState>,
         genesis: Membership,
     ) {
-        let DataPlane { importer, applied_feed, mut inputs, effects, gauges, named, .. } = data_plane;
+        let DataPlane { importer, applied_feed, mut inputs, effects, named, .. } = data_plane;
         let (imports, import_jobs) = mpsc::unbounded_channel();
         let plane = Plane {
             work_token: work_token.clone(),
@@ -554,7 +540,7 @@ impl Wiring {
             scrub,
         };
         tasks.spawn("data plane", plane.run(effects));
-        tasks.spawn("snapshot import", import_all(work_token.clone(), importer, import_jobs, driver.clone(), gauges));
+        tasks.spawn("snapshot import", import_all(work_token.clone(), importer, import_jobs, driver.clone()));
         tasks.spawn("applied entries", tell);
         tasks.spawn_finite("log repair", log_repair.run(named));
     }

@@ -14,7 +14,6 @@ use tokio::time::{Instant, timeout, timeout_at};
 use crate::node::Node;
 use crate::peers::cluster_health::ClusterHealth;
 use crate::peers::reports;
-use crate::plane::exchange_frame::REPORTS_SINCE;
 use crate::report::since_1970;
 
 impl Node {
@@ -106,15 +105,10 @@ impl Node {
         let round_trip = peers.iter().filter_map(|peer| Some(peer.path?.round_trip)).max().unwrap_or_default();
         let time_max = REPORT_TIMEOUT.saturating_add(round_trip.saturating_mul(3)).min(REPORT_TIMEOUT_MAX);
 
-        // Checked before the wait: a peer that disconnects meanwhile has no version, and would look like an old one.
-        let is_older = |node: &NodeId| self.shared.transport.wire_version(*node) < REPORTS_SINCE;
-        let older: Vec<NodeId> = peers.iter().map(|peer| peer.node).filter(is_older).collect();
-
         let (report, mut members) = futures::join!(self.report(), self.ask_peers(&peers, time_max));
         members.insert(own, Observation { clock: Some(ClockOffset::ZERO), ..Observation::new(own, Ok(report)) });
         for node in others {
-            let is_older = older.contains(&node);
-            members.entry(node).or_insert_with(|| Observation::new(node, Err(self.why_silent(node, is_older))));
+            members.entry(node).or_insert_with(|| Observation::new(node, Err(self.why_silent(node))));
         }
         let mut seen = Observations { members: members.into_values().collect(), has_read_failed: false };
         if seen.needs_read() {
@@ -129,8 +123,8 @@ impl Node {
         let (round, mut responses) = self.shared.report_mail.begin_round(peers.len());
         let (sent, deadline, mut received) = (since_1970(), Instant::now() + time_max, BTreeMap::new());
         let Ok(request) = reports::encode(round, None) else { return received };
-        let capable = peers.iter().map(|peer| peer.node).filter(|node| REPORTS_SINCE <= transport.wire_version(*node));
-        let mut awaited: Vec<NodeId> = capable.filter(|node| transport.send(*node, request.clone()).is_ok()).collect();
+        let nodes = peers.iter().map(|peer| peer.node);
+        let mut awaited: Vec<NodeId> = nodes.filter(|node| transport.send(*node, request.clone()).is_ok()).collect();
         while !awaited.is_empty()
             && let Ok(Some((node, report))) = timeout_at(deadline, responses.recv()).await
         {
@@ -143,10 +137,7 @@ impl Node {
         received
     }
 
-    fn why_silent(&self, node: NodeId, is_older: bool) -> NoReport {
-        if is_older {
-            return NoReport::OlderRelease { is_full: self.full_members().contains(&node) };
-        }
+    fn why_silent(&self, node: NodeId) -> NoReport {
         match self.shared.transport.connect_error(node) {
             Some(ConnectFailure::NotAdmitted) => NoReport::NotAdmitted,
             cause => NoReport::Unreachable(cause.map(|cause| cause.to_string())),

@@ -135,6 +135,8 @@ impl<P: Payload> Exchange<P> {
             snapshot_fetches: self.fetches.snapshot_credit().count,
             snapshot_fetch_bytes: self.fetches.snapshot_credit().bytes,
             imported_names: self.import.imported_names(),
+            snapshot_blocks: self.import.snapshot_blocks(),
+            full_peers: self.full_peers(),
             import: if self.import.is_idle() { SnapshotImportStatus::Idle } else { SnapshotImportStatus::Running },
             exports: self.exports.len(),
             wanted: self.fetches.len(),

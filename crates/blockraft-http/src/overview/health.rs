@@ -1,6 +1,6 @@
 //! The cluster's health verdict and the members' reports, for the web page.
 
-use blockraft_health::{Names, NoReport, Observations, Verdict, member_problems};
+use blockraft_health::{Names, Observations, Verdict, member_problems};
 use blockraft_types::NodeId;
 use blockraft_wire::client::{Connection, MemberReport};
 use serde_json::{Value, json};
@@ -23,7 +23,6 @@ pub(super) fn add_report(seen: &Observations, node: NodeId, member: &mut Value) 
     member["report"] = json!(seen.report(node).and_then(|report| describe_report(seen, report)));
     member["error"] = json!(match seen.of(node).map(|it| &it.report) {
         Some(Ok(_)) => None,
-        Some(Err(NoReport::OlderRelease { .. })) => Some("runs an older release, which sends no report".to_owned()),
         Some(Err(_)) | None => member_problems(seen, node).first().map(|problem| problem.kind.to_string()),
     });
 }

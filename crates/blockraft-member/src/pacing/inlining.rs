@@ -31,22 +31,13 @@ impl Inlining {
         self.keeps_short.store(keeps, Ordering::Relaxed);
     }
 
-    /// The longest block to inline, while `writes` with `bytes` are under way through this node. The limit for tiny blocks
-    /// neither begins nor goes on while a connected peer runs commit 868a06d, which needs a transfer for every block.
-    pub fn bytes_max(
-        &self,
-        Moment(now): Moment,
-        writes: usize,
-        bytes: usize,
-        all_take_groups: impl FnOnce() -> bool,
-    ) -> u32 {
+    /// The longest block to inline, while `writes` with `bytes` are under way through this node.
+    pub fn bytes_max(&self, Moment(now): Moment, writes: usize, bytes: usize) -> u32 {
         let mut until = self.until.lock();
         if FEW <= writes {
             until.short_only = now + LIMIT_TIME;
         }
-        // Listing the peers for every put would cost too much.
-        let ends_soon = until.tiny_only < now + LIMIT_TIME / 2;
-        if MANY <= writes && MANY_BYTES <= bytes && ends_soon && all_take_groups() {
+        if MANY <= writes && MANY_BYTES <= bytes {
             until.tiny_only = now + LIMIT_TIME;
         }
         if now < until.tiny_only && !self.keeps_short.load(Ordering::Relaxed) {
@@ -88,21 +79,9 @@ mod tests {
             (MANY, MANY_BYTES, TINY_BYTES_MAX),
         ] {
             let inlining = Inlining::default();
-            assert_eq!(inlining.bytes_max(Moment(LIMIT_TIME), writes, bytes, || true), limit);
-            assert_eq!(inlining.bytes_max(Moment(LIMIT_TIME * 3 / 2), 0, 0, || true), limit);
-            assert_eq!(inlining.bytes_max(Moment(LIMIT_TIME * 2), 0, 0, || true), u32::MAX);
+            assert_eq!(inlining.bytes_max(Moment(LIMIT_TIME), writes, bytes), limit);
+            assert_eq!(inlining.bytes_max(Moment(LIMIT_TIME * 3 / 2), 0, 0), limit);
+            assert_eq!(inlining.bytes_max(Moment(LIMIT_TIME * 2), 0, 0), u32::MAX);
         }
-    }
-
-    #[test]
-    fn small_blocks_ride_beside_a_peer_that_needs_a_transfer_for_each() {
-        let inlining = Inlining::default();
-        let limit = |eighths, all_take_groups| {
-            inlining.bytes_max(Moment(LIMIT_TIME * eighths / 8), MANY, MANY_BYTES, || all_take_groups)
-        };
-        assert_eq!(limit(0, false), SHORT_BYTES_MAX);
-        assert!((1..20).all(|eighths| limit(eighths, true) == TINY_BYTES_MAX));
-        // Such a peer connects while the load goes on.
-        assert_eq!((20..28).map(|eighths| limit(eighths, false)).collect::<Vec<_>>().pop(), Some(SHORT_BYTES_MAX));
     }
 }

@@ -1,7 +1,7 @@
 //! Checks of the catalog on request.
 
 use blockraft_catalog::audit::GraphCheck;
-use blockraft_catalog::{ClusterVersion, GraphCommand, GraphOutcome, Missing, ReferenceChange, Vertex};
+use blockraft_catalog::{GraphCommand, GraphOutcome, Missing, ReferenceChange, Vertex};
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
 use blockraft_types::NodeId;
@@ -19,7 +19,6 @@ impl Node {
     /// # Errors
     /// See [`WriteError`]. The call may be repeated after any error.
     pub async fn begin_catalog_audit(&self, scope: AuditScope) -> Result<(), WriteError> {
-        self.require_version(ClusterVersion::Upkeep).await?;
         let read = || self.shared.reader.look_up(Consistency::Linearizable, Records::read);
         for _ in 0..ATTEMPTS_MAX {
             let records = read().await.map_err(|error| self.unread(&error))?.value;

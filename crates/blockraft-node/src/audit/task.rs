@@ -96,7 +96,6 @@ impl Auditor {
         let age = Duration::from_secs(now().abs_diff(audit.begun));
         if period.is_some_and(|period| is_due(&audit, period, age, self.started.elapsed()))
             && !shared.readings.is_reading()
-            && shared.releases.knows_upkeep()
             && node.change_audit(records.begin(scope, now())).await?
         {
             self.wants_recount = false;

@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_catalog::cold::{ColdChange, ColdCommand, Pack, Phase, Stamp, Tier};
-use blockraft_catalog::{ClusterVersion, Label, RowError};
+use blockraft_catalog::{Label, RowError};
 use blockraft_cold::{ColdError, ColdPolicy, Folder, Rows};
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
@@ -44,8 +44,8 @@ pub enum BucketError {
         /// Its failure.
         trouble: String,
     },
-    /// A member is down, behind, or of an earlier release. The bucket isn't attached.
-    #[error("node {node} hasn't tried the bucket: every member must be up, connected and of this release")]
+    /// A member is down or behind. The bucket isn't attached.
+    #[error("node {node} hasn't tried the bucket: every member must be up and connected")]
     Silent {
         /// The member.
         node: NodeId,
@@ -104,8 +104,7 @@ pub enum BucketError {
     /// A member of the old cluster has responded to the check before an adoption.
     #[error(
         "nothing was changed, because members of the old cluster are running, and would lose blocks. If this is a \
-         rehearsal, stop it. Otherwise stop them permanently, upgrade any members of this cluster that run 0.6.0 or \
-         older, and try again"
+         rehearsal, stop it. Otherwise stop them permanently, and try again"
     )]
     OldClusterRuns,
 }
@@ -248,12 +247,8 @@ impl Node {
             if let Some(tier) = in_use.as_ref().filter(|tier| tier.address != label) {
                 return Err(BucketError::OtherBucket { address: tier.address.to_string() });
             }
-            if in_use.is_none() {
-                self.shared.releases.without_buckets().map_or(Ok(()), |node| Err(BucketError::Silent { node }))?;
-                self.finish_upgrade().await.map_err(|error| match error {
-                    WriteError::MemberTooOld { node } => BucketError::Silent { node },
-                    error => unavailable(error),
-                })?;
+            if let Some(node) = self.disconnected_member().filter(|_| in_use.is_none()) {
+                return Err(BucketError::Silent { node });
             }
             let (id, node) = (in_use.as_ref().map_or_else(random, |tier| tier.id), self.shared.identity.node);
             let live = self.shared.reader.read_aside(some_live_packs).await.map_err(unavailable)?;
@@ -279,6 +274,14 @@ impl Node {
             info!(address, "attached_bucket");
             Ok(())
         })
+    }
+
+    fn disconnected_member(&self) -> Option<NodeId> {
+        let peers = self.shared.transport.peers();
+        let is_connected = |node: NodeId| peers.iter().any(|peer| peer.node == node && peer.connected.is_some());
+        let membership = self.memberships().borrow().membership.clone();
+        let mut members = membership.members().map(|(node, _)| node);
+        members.find(|node| *node != self.shared.identity.node && !is_connected(*node))
     }
 
     /// Fails unless the cluster's marker is at `address`. Changes nothing.
@@ -310,10 +313,6 @@ impl Node {
             if address == tier.address && !accepts_loss {
                 return if tier.is_moving() { Err(moving) } else { Ok(()) };
             }
-            self.require_version(ClusterVersion::Upkeep).await.map_err(|error| match error {
-                WriteError::MemberTooOld { node } => BucketError::Silent { node },
-                error => unavailable(error),
-            })?;
             // The check of a large copy outlasts a request, so a repetition waits for the same answers.
             let is_same = |it: Tier| it.address == address && accepts_loss == (Folder::lossy_move_id(it.id) == it.id);
             let since = if tier.moved().is_some_and(is_same) && tier.reports.iter().all(|report| report.is_ready) {

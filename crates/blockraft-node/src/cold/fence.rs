@@ -14,14 +14,13 @@ use blockraft_member::write_error::{Obstacle, WriteError};
 use blockraft_types::{GroupId, LogIndex};
 use tokio::time::{Instant, timeout, timeout_at};
 
-use crate::peers::releases::Releases;
 use crate::runtime;
 
 #[derive(Debug)]
 pub(crate) struct Fence {
     gauge: Arc<Gauge>,
-    /// Leads to the catalog. Weak, because a task with a writer may end a moment after the node.
-    releases: Weak<Releases>,
+    /// Weak, because a task with a writer may end a moment after the node.
+    rows: Weak<Rows>,
     /// See [`starts_with_bucket`].
     starts_with_bucket: bool,
     /// The end of the wait for the first check of the bucket.
@@ -33,11 +32,11 @@ pub(crate) struct Fence {
 impl Fence {
     pub(crate) const fn new(
         gauge: Arc<Gauge>,
-        releases: Weak<Releases>,
+        rows: Weak<Rows>,
         starts_with_bucket: bool,
         request_timeout: Duration,
     ) -> Self {
-        Self { gauge, releases, starts_with_bucket, deadline: OnceLock::new(), request_timeout }
+        Self { gauge, rows, starts_with_bucket, deadline: OnceLock::new(), request_timeout }
     }
 
     /// Fails if the cluster was replaced. Right after a start, this waits until the node has caught up and checked the
@@ -60,9 +59,9 @@ impl Fence {
     /// See [`Node::is_replaced`](crate::Node::is_replaced). Waits for no quorum.
     pub(crate) async fn is_replaced(&self) -> bool {
         self.await_first_check().await;
-        if let Some(releases) = self.releases.upgrade() {
+        if let Some(rows) = self.rows.upgrade() {
             // The last result stays if the catalog can't be read.
-            drop(self.gauge.read_replacement(&releases.rows));
+            drop(self.gauge.read_replacement(&rows));
         }
         self.knows_replaced()
     }
@@ -85,7 +84,7 @@ impl Fence {
     }
 
     fn attachment(&self) -> Option<u64> {
-        self.releases.upgrade()?.rows.tier().ok()?.value.filter(Tier::is_in_use).map(|tier| tier.id)
+        self.rows.upgrade()?.tier().ok()?.value.filter(Tier::is_in_use).map(|tier| tier.id)
     }
 }
 

@@ -6,7 +6,6 @@
 
 use core::time::Duration;
 
-use blockraft_catalog::ClusterVersion;
 use blockraft_catalog::cold::{ColdChange, ColdCommand, HistoryChange, Phase, Tier};
 use blockraft_member::consistency::Consistency;
 use tokio::time::{sleep, timeout};
@@ -17,16 +16,14 @@ use crate::cold::stop_notice::record_stop;
 use crate::node::Node;
 
 impl Node {
-    /// Waits up to `patience` until the cluster's bucket has all writes, and tells whether it has. True without a bucket,
-    /// and in a cluster whose version has no restore points.
+    /// Waits up to `patience` until the cluster's bucket has all writes, and tells whether it has. True without a bucket.
     ///
     /// Call this method only before [`finish`](Self::finish): the node may refuse writes afterwards. So do all
     /// members, for a while, if their quorum ends with this node.
     pub async fn save_to_bucket(&self, patience: Duration) -> bool {
         // The shutdown begins here. Tasks exit when their writes are refused, and Raft has to outlive them.
         self.shared.tasks.allow_ends();
-        let has_points = self.shared.rows.cluster_version().is_ok_and(|it| ClusterVersion::Upkeep <= it.value);
-        if !has_points || self.attached_tier().is_none() {
+        if self.attached_tier().is_none() {
             return true;
         }
         if self.superseded_by().is_some() {

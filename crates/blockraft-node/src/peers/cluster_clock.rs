@@ -21,7 +21,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
 use crate::pins::wall_clock::milliseconds;
-use crate::plane::exchange_frame::{CLOCKS_SINCE, ClockMessage, encode_clock};
+use crate::plane::exchange_frame::{ClockMessage, encode_clock};
 use crate::runtime;
 
 /// The clocks of the other members, as this node last read them.
@@ -76,9 +76,7 @@ impl ClusterClock {
     }
 
     pub(crate) fn ask(&self, peer: NodeId) {
-        if CLOCKS_SINCE <= self.transport.wire_version(peer) {
-            self.send(peer, ClockMessage { asked: self.uptime(), time: None });
-        }
+        self.send(peer, ClockMessage { asked: self.uptime(), time: None });
     }
 
     pub(crate) fn receive(&self, from: NodeId, ClockMessage { asked, time }: ClockMessage) {

@@ -23,7 +23,7 @@ use crate::driver::NodeDriver;
 use crate::peers::cluster_clock::ClusterClock;
 use crate::peers::proposer::Proposer;
 use crate::peers::reports::ReportMail;
-use crate::plane::exchange_frame::{self, Delivery, KEY_MARK, Packed, Transfer, VOUCHED_ENTRIES_SINCE};
+use crate::plane::exchange_frame::{self, Delivery, KEY_MARK, Packed, Transfer};
 use crate::plane::group_gate::Inputs;
 use crate::runtime;
 use crate::swarm::key_mail::KeyMail;
@@ -57,7 +57,7 @@ impl Inbox {
             match self
                 .proposer
                 .requests
-                .take(incoming, |from, message, bodies| self.decode_bodies(from, message, bodies))
+                .take(incoming, |_, message, bodies| self.decode_bodies(message, bodies))
             {
                 Some(Work::Serve(answer)) => drop(runtime::spawn(answer)),
                 Some(Work::Forward(forwarded)) => drop(runtime::spawn(Arc::clone(&self.proposer).serve(forwarded))),
@@ -105,15 +105,14 @@ impl Inbox {
     }
 
     /// Decodes commands before the consensus loop gets them: the loop has heartbeats to send.
-    fn decode_bodies(&self, from: NodeId, message: &Message, bodies: &[Bytes]) {
+    fn decode_bodies(&self, message: &Message, bodies: &[Bytes]) {
         let Message::AppendEntries(append) = message else { return };
         if append.term < self.driver.roles().borrow().term {
             // The core will refuse the message.
             return;
         }
-        let trusts_hashes = self.keeps_checksums && VOUCHED_ENTRIES_SINCE <= self.transport.wire_version(from);
         for (head, body) in append.heads.iter().zip(bodies).filter(|(head, _)| head.kind == EntryKind::Command) {
-            if trusts_hashes {
+            if self.keeps_checksums {
                 self.decoded.receive(head, body);
             } else {
                 self.decoded.decode(body);

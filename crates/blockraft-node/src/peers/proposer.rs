@@ -3,6 +3,8 @@
 use std::sync::{Arc, Weak};
 
 use blockraft_blocks::Block;
+use blockraft_catalog::ClusterVersion;
+use blockraft_cold::Rows;
 use blockraft_member::decoded::{Decoded, DecodedBodies};
 use blockraft_member::forwarding::{BatchFate, Route};
 use blockraft_peers::{Forwarded, Repeat};
@@ -10,30 +12,34 @@ use blockraft_types::Term;
 use blockraft_wire::node::NotProposed;
 use bytes::Bytes;
 use tokio::sync::OwnedSemaphorePermit;
-use tracing::debug;
 
 use crate::driver::NodeRequests;
-use crate::peers::releases::{Feature, Releases};
 use crate::peers::stop_gate::{self, StopGate};
 
-/// Proposes the batches that all members can apply.
+/// Proposes batches, unless the cluster is stopping.
 #[derive(Debug)]
 pub(crate) struct Proposer {
     pub(crate) requests: NodeRequests,
     pub(crate) decoded: Arc<DecodedBodies>,
     /// Gone with the node: tasks that end a moment later must not hold the catalog.
-    pub(crate) releases: Weak<Releases>,
+    rows: Weak<Rows>,
     stop_gate: StopGate,
 }
 
 impl Proposer {
-    pub(crate) fn new(requests: NodeRequests, decoded: Arc<DecodedBodies>, releases: Weak<Releases>) -> Self {
-        Self { requests, decoded, releases, stop_gate: StopGate::default() }
+    pub(crate) fn new(requests: NodeRequests, decoded: Arc<DecodedBodies>, rows: Weak<Rows>) -> Self {
+        Self { requests, decoded, rows, stop_gate: StopGate::default() }
+    }
+
+    /// Whether this node has applied the newest cluster version.
+    pub(crate) fn has_newest_version(&self) -> bool {
+        let version = self.rows.upgrade().and_then(|rows| rows.cluster_version().ok());
+        version.is_some_and(|version| version.value == ClusterVersion::NEWEST)
     }
 
     /// The fate of writes while the [gate](StopGate) is closed.
     pub(crate) fn refusal_before_stop(&self) -> Option<BatchFate> {
-        let is_closed = self.stop_gate.is_closed(&self.releases.upgrade()?.rows, self.requests.driver());
+        let is_closed = self.stop_gate.is_closed(&*self.rows.upgrade()?, self.requests.driver());
         is_closed.then_some(BatchFate::NotProposed { reason: NotProposed::Stopping, leader: None })
     }
 
@@ -72,15 +78,6 @@ impl Proposer {
     /// Proposes in `term` or not at all: the sender may have been told that the term is over. The caller decodes the
     /// body, so that the consensus loop finds the commands in the cache.
     async fn propose(&self, term: Term, decoded: &Decoded, body: Bytes) -> BatchFate {
-        if let Some(feature) = Feature::to_confirm(decoded.requests().unwrap_or_default())
-            && self.releases.upgrade().is_none_or(|releases| !releases.all_have(feature))
-        {
-            debug!("refused_commands_for_old_member");
-            return BatchFate::NotProposed {
-                reason: NotProposed::Invalid,
-                leader: Some(self.requests.driver().node()),
-            };
-        }
         let has_writes = !decoded.requests().unwrap_or_default().iter().all(stop_gate::passes);
         if let Some(refusal) = self.refusal_before_stop().filter(|_| has_writes) {
             return refusal;

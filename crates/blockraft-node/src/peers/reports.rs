@@ -24,7 +24,7 @@ type ResponseSender = mpsc::Sender<(NodeId, MemberReport)>;
 /// The member that asks, and the number of its round.
 pub(crate) type ReportRequest = (NodeId, u64);
 
-/// A request, or with a report its response. Only for peers of version `REPORTS_SINCE`.
+/// A request, or with a report its response.
 #[derive(Serialize, Deserialize)]
 struct ReportFrame<R> {
     mark: u8,

@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use blockraft_catalog::cold::{History, Phase};
-use blockraft_catalog::{AnyCommand, AnyRequest, GraphCommand};
+use blockraft_catalog::{AnyCommand, AnyRequest, GraphCommand, RequestCommand};
 use blockraft_cold::Rows;
 use blockraft_types::{Incarnation, NodeId};
 use parking_lot::Mutex;
@@ -24,9 +24,9 @@ impl StopGate {
     }
 }
 
-/// Whether the command passes a closed gate.
+/// Whether the command passes a closed gate. The commands that reopen it wait for the version raise.
 pub(crate) const fn passes(request: &AnyRequest) -> bool {
-    matches!(request.command, AnyCommand::Graph(GraphCommand::Cold(_)))
+    matches!(request.command, AnyCommand::Graph(GraphCommand::Cold(_) | GraphCommand::Request(RequestCommand::RaiseVersion(_))))
 }
 
 /// `None` unless the cluster stores restore points now.

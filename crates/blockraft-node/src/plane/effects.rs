@@ -35,7 +35,7 @@ use crate::plane::block_writes::{write_one, write_together};
 use crate::plane::deferred_stores::DeferredStores;
 use crate::plane::effect_queue::{EffectReceiver, Effects, Parcel, Serve};
 use crate::plane::exchange_frame::{
-    self, CHECKSUMS_SINCE, Delivery, FETCHED_GROUPS_SINCE, GROUP_MEMBERS_MAX, GROUPS_SINCE,
+    self, Delivery, GROUP_MEMBERS_MAX,
 };
 use crate::plane::group_gate::Inputs;
 use crate::plane::snapshot_tasks::Exports;
@@ -283,19 +283,16 @@ impl Plane {
         }
     }
 
-    /// Sends what goes to one peer at the same time: small blocks share transfers, and messages a frame, if the peer knows how
-    /// to read that.
+    /// Sends what goes to one peer at the same time: small blocks share transfers, and messages a frame.
     fn send_parcel(&self, to: NodeId, Parcel { messages, pushes, serves }: Parcel) {
-        let version = self.transport.wire_version(to);
-        let shares = GROUPS_SINCE <= version;
-        if shares && 1 < messages.len() {
+        if messages.len() > 1 {
             for group in in_groups(messages, GROUP_MEMBERS_MAX) {
                 self.send_frame(to, exchange_frame::encode_messages(group));
             }
         } else {
             messages.iter().for_each(|message| self.send(to, message));
         }
-        for group in in_groups(pushes, if shares { GROUP_MEMBERS_MAX } else { 1 }) {
+        for group in in_groups(pushes, GROUP_MEMBERS_MAX) {
             self.spawn(|plane| async move {
                 match group.as_slice() {
                     [(ticket, payload)] => plane.push(to, *ticket, payload).await,
@@ -303,7 +300,7 @@ impl Plane {
                 }
             });
         }
-        for group in in_groups(serves, if FETCHED_GROUPS_SINCE <= version { GROUP_MEMBERS_MAX } else { 1 }) {
+        for group in in_groups(serves, GROUP_MEMBERS_MAX) {
             match group.as_slice() {
                 [serve] => self.serve_alone(to, *serve),
                 _ => self.spawn(|plane| async move { plane.serve_by_length(to, group).await }),
@@ -424,7 +421,6 @@ impl Plane {
     }
 
     async fn bulk(&self, to: NodeId, header: &BulkHeader, body: Bytes, checksum: Option<u32>) -> PushOutcome {
-        let checksum = checksum.filter(|_| CHECKSUMS_SINCE <= self.transport.wire_version(to));
         let Ok(header) = exchange_frame::encode_bulk_header(header, checksum) else {
             return PushOutcome::Failed;
         };

@@ -36,9 +36,9 @@ pub(crate) struct Packed {
 /// Why the blocks of a shared transfer are sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Delivery {
-    /// For peers of version [`GROUPS_SINCE`].
+    /// A put sends them ahead of its entry.
     Push,
-    /// For peers of version [`FETCHED_GROUPS_SINCE`].
+    /// The receiver has asked for them.
     Fetched,
 }
 
@@ -76,7 +76,7 @@ pub(crate) struct ClockMessage {
     pub(crate) time: Option<u64>,
 }
 
-/// Writes a frame for the control lane, for peers of version [`CLOCKS_SINCE`].
+/// Writes a frame for the control lane.
 pub(crate) fn encode_clock(message: ClockMessage) -> Result<Bytes, EncodeError> {
     frame::encode(Kind::Exchange, &(CLOCK_MARK, message), Vec::new()).map(frame::Frame::into_contiguous)
 }
@@ -95,7 +95,7 @@ pub(crate) fn encode_message(message: &Message) -> Result<Bytes, EncodeError> {
     frame::encode(Kind::Exchange, message, Vec::new()).map(frame::Frame::into_contiguous)
 }
 
-/// Writes at most [`GROUP_MEMBERS_MAX`] messages as one frame, for peers of version [`GROUPS_SINCE`].
+/// Writes at most [`GROUP_MEMBERS_MAX`] messages as one frame.
 pub(crate) fn encode_messages(messages: Vec<Message>) -> Result<Bytes, EncodeError> {
     let group = Group { mark: GROUP_MARK, members: messages };
     frame::encode(Kind::Exchange, &group, Vec::new()).map(frame::Frame::into_contiguous)
@@ -169,53 +169,8 @@ pub(crate) fn without_bodies<T>((value, bodies): (T, Bytes)) -> Result<T, Decode
     if bodies.is_empty() { Ok(value) } else { Err(DecodeError::Bodies { kind: Kind::Exchange }) }
 }
 
-/// The versions of the protocol between nodes in this release, for a transport that asks.
-pub const WIRE_VERSIONS: RangeInclusive<u16> = 1..=KEYS_SINCE;
-
-/// Since this version, a block's header may carry a checksum.
-pub(crate) const CHECKSUMS_SINCE: u16 = 2;
-
-/// Since this version, messages and small blocks may share a frame.
-pub(crate) const GROUPS_SINCE: u16 = 3;
-
-/// Since this version, a member can apply commands for gradual pins and references.
-pub(crate) const GRADUAL_PINS_SINCE: u16 = 4;
-
-/// Since this version, a question for a read index may carry the asker's state.
-pub(crate) const ASKER_STATE_SINCE: u16 = 5;
-
-/// Since this version, a leader takes the digest of an entry before it verifies the inlined blocks.
-pub(crate) const VOUCHED_ENTRIES_SINCE: u16 = 5;
-
-/// Since this version, a member can apply request commands.
-pub(crate) const REQUESTS_SINCE: u16 = 6;
-
-/// Since this version, fetched blocks may share a transfer.
-pub(crate) const FETCHED_GROUPS_SINCE: u16 = 7;
-
-/// Since this version, a member can apply commands for a bucket.
-pub(crate) const BUCKET_SINCE: u16 = 8;
-
-/// Since this version, a member knows [`ClusterVersion::Upkeep`](blockraft_catalog::ClusterVersion::Upkeep).
-pub(crate) const UPKEEP_SINCE: u16 = 9;
-
-/// Since this version, large appends and forwards may be sent in parts.
-pub(crate) const PARTS_SINCE: u16 = 10;
-
-/// Since this version, a member knows [`ClusterVersion::Hosting`](blockraft_catalog::ClusterVersion::Hosting).
-pub(crate) const HOSTING_SINCE: u16 = 11;
-
-/// Since this version, a member tells its wall clock.
-pub(crate) const CLOCKS_SINCE: u16 = 12;
-
-/// Since this version, a member responds to requests for its health report.
-pub(crate) const REPORTS_SINCE: u16 = 12;
-
-/// Since this version, a member knows [`ClusterVersion::Denylists`](blockraft_catalog::ClusterVersion::Denylists).
-pub(crate) const DENYLISTS_SINCE: u16 = 13;
-
-/// Since this version, a member responds to requests for IPNS keys.
-pub(crate) const KEYS_SINCE: u16 = 14;
+/// The versions of the protocol between nodes in this release, for a transport that asks. 0.7.0 speaks version 14.
+pub const WIRE_VERSIONS: RangeInclusive<u16> = 14..=14;
 
 /// Limit for the messages of a frame, and for the blocks of a transfer.
 pub(crate) const GROUP_MEMBERS_MAX: usize = 128;

@@ -16,7 +16,6 @@ use bytes::Bytes;
 use tokio::sync::mpsc;
 
 use crate::plane::effect_queue::{self, EffectReceiver, EffectSender};
-use crate::plane::gauges::Gauges;
 use crate::plane::log_holds::LogHolds;
 use crate::runtime;
 use crate::simulation::Event;
@@ -60,7 +59,6 @@ pub(crate) struct GroupGate {
     channel: mpsc::UnboundedReceiver<Effect<VouchedBlock>>,
     effects: EffectSender,
     holds: LogHolds,
-    pub(crate) gauges: Arc<Gauges>,
 }
 
 impl GroupGate {
@@ -71,7 +69,7 @@ impl GroupGate {
         holds: LogHolds,
     ) -> (Self, EffectReceiver) {
         let (effects, receiver) = effect_queue::new();
-        let mut gate = Self { gate, channel, effects, holds, gauges: Arc::default() };
+        let mut gate = Self { gate, channel, effects, holds };
         // The replay of the log has left effects.
         gate.forward_effects();
         (gate, receiver)
@@ -113,7 +111,6 @@ impl AppendGate for GroupGate {
     }
 
     fn tick(&mut self) -> GateChanges {
-        *self.gauges.full_peers.lock() = self.gate.full_peers();
         self.call(NodeGate::tick)
     }
 

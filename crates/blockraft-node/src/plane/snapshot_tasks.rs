@@ -20,7 +20,6 @@ use tokio::sync::oneshot;
 use tracing::{error, info};
 
 use crate::driver::NodeDriver;
-use crate::plane::gauges::Gauges;
 use crate::runtime;
 use crate::simulation::Work;
 use crate::work_tracker::WorkToken;
@@ -141,10 +140,8 @@ pub(crate) async fn import_all(
     mut importer: SnapshotImporter<Arc<dyn Table>>,
     mut jobs: UnboundedReceiver<Job>,
     driver: NodeDriver,
-    gauges: Arc<Gauges>,
 ) {
     while let Some(job) = jobs.recv().await {
-        gauges.count(&job);
         let work_token = work_token.clone();
         let work = runtime::spawn_blocking(move || {
             let done = perform_for(&mut importer, job);

@@ -9,7 +9,6 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 use crate::node::Node;
-use crate::plane::exchange_frame::KEYS_SINCE;
 use crate::runtime;
 use crate::swarm::key_mail::{KeyCaller, KeyRequest, KeyResponse, Message, RESPONSE_TIMEOUT, send};
 
@@ -33,11 +32,6 @@ impl Node {
     #[doc(hidden)]
     pub async fn request_keys(&self, peer: NodeId, request: KeyRequest) -> Option<KeyResponse> {
         let transport = &*self.shared.transport;
-        if transport.wire_version(peer) < KEYS_SINCE {
-            // A peer that isn't connected has no version either.
-            let is_connected = transport.peers().iter().any(|it| it.node == peer && it.connected.is_some());
-            return is_connected.then_some(KeyResponse::Unsupported);
-        }
         // Random, so that a response to an earlier process of this node matches nothing.
         let number = runtime::random();
         let response = self.shared.swarm.key_mail.expect(peer, number);

@@ -53,7 +53,7 @@ pub enum KeyResponse {
 #[derive(Clone, Copy, Debug)]
 pub struct KeyCaller(pub(super) NodeId, pub(super) u64);
 
-/// Only for peers of version `KEYS_SINCE`. The frame's size limit also limits its lists.
+/// The frame's size limit also limits its lists.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Message {
     Request(KeyRequest),

@@ -3,9 +3,7 @@
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, Multihash};
-use blockraft_catalog::batch_version::BatchVersion;
-use blockraft_catalog::{AnyCommand, CatalogReader, ClusterVersion, Command, GraphOutcome, RequestCommand};
-use blockraft_member::consistency::Consistency;
+use blockraft_catalog::{AnyCommand, Command, GraphOutcome, RequestCommand};
 use blockraft_member::write_course::Done;
 use blockraft_member::write_error::{Obstacle, WriteError};
 use blockraft_types::{Position, Turn};
@@ -14,7 +12,6 @@ use tokio::time::timeout;
 
 use crate::answer::Written;
 use crate::node::Node;
-use crate::peers::upgrade::raise_highest;
 use crate::read::read_error::ReadError;
 use crate::runtime;
 use crate::write::register::{OwnSession, Register};
@@ -72,58 +69,17 @@ impl Node {
         Ok(self.once(turn, command.into()).await?.settled.into())
     }
 
-    /// Like [`command_once`](Self::command_once). Fails with [`WriteError::MemberTooOld`] until all members know the
-    /// command.
+    /// Like [`command_once`](Self::command_once), for a request command.
     pub(crate) async fn request(
         &self,
         turn: Option<Turn>,
         command: RequestCommand,
     ) -> Result<(GraphOutcome, Position), WriteError> {
-        Box::pin(self.require_version(BatchVersion::of_request(&command).cluster_version())).await?;
         let done = self.once(turn, command.clone().into()).await?;
         if matches!(done.graph, Some(GraphOutcome::ReferenceMoved | GraphOutcome::Published)) {
             self.record_reference_time(command, done.settled.position).await;
         }
         done.graph.map(|outcome| (outcome, done.settled.position)).ok_or_else(foreign_outcome)
-    }
-
-    /// [Requires](Self::require_version) the log commands of release 0.2.0, as each request about pins, imports or
-    /// references does.
-    ///
-    /// # Errors
-    /// See [`WriteError`]. The call may be repeated after any error.
-    pub async fn finish_upgrade(&self) -> Result<(), WriteError> {
-        self.require_version(ClusterVersion::Requests).await
-    }
-
-    /// The version of the log commands and rules in use, as far as this node has applied the log.
-    #[must_use]
-    pub fn cluster_version(&self) -> ClusterVersion {
-        self.shared.releases.version()
-    }
-
-    /// Raises the cluster version to at least `version`, if all members have it and are connected. From then on, no
-    /// member can go back to an earlier release. The leader does the same by itself, a moment later.
-    ///
-    /// # Errors
-    /// [`WriteError::MemberTooOld`] names the member to upgrade or to start. The call may be repeated after any error.
-    pub async fn require_version(&self, version: ClusterVersion) -> Result<(), WriteError> {
-        let shared = &self.shared;
-        if version <= shared.releases.version() {
-            return Ok(());
-        }
-        let old = match raise_highest(&shared.releases, &shared.writer, version).await {
-            Err(WriteError::MemberTooOld { node }) => Some(node),
-            Ok(()) | Err(WriteError::Unknown { .. }) => None,
-            Err(error) => return Err(error),
-        };
-        // Another node may have raised the version.
-        let known = shared.reader.look_up(Consistency::Linearizable, CatalogReader::cluster_version).await;
-        if version <= known.map_err(|error| self.unread(&error))?.value {
-            return Ok(());
-        }
-        let node = shared.releases.without(version).or(old).unwrap_or(shared.identity.node);
-        Err(WriteError::MemberTooOld { node })
     }
 
     pub(crate) fn once(&self, turn: Option<Turn>, command: AnyCommand) -> BoxFuture<'_, Result<Done, WriteError>> {
@@ -169,7 +125,7 @@ impl Node {
         if matches!(error, ReadError::Stopping) { WriteError::Stopping } else { self.unwritten() }
     }
 
-    fn unwritten(&self) -> WriteError {
+    pub(crate) fn unwritten(&self) -> WriteError {
         let leader = self.current_leader();
         let reason = if leader.is_none() { Obstacle::NoLeader } else { Obstacle::LeaderChanging };
         WriteError::NotProposed { within: self.shared.request_timeout, reason, leader }

@@ -5,6 +5,7 @@ mod fencing;
 pub(crate) mod put_group;
 mod put_lead;
 pub(crate) mod recent_leaves;
+mod version_raise;
 
 use core::num::NonZeroU64;
 use core::ops::Range;
@@ -27,7 +28,6 @@ use blockraft_member::write_batch::{self, Filled};
 use blockraft_member::write_course::{CommandFate, Confirmed, Copy, Done, Step, View, WriteCourse};
 use blockraft_member::write_error::WriteError;
 use blockraft_peers::{Place, RemovalFence, Repeat};
-use blockraft_transport::{PeerStatus, Transport};
 use blockraft_types::{SessionId, Turn};
 use blockraft_wire::node::NotProposed;
 use futures::FutureExt;
@@ -41,7 +41,6 @@ use crate::cold::fence::Fence;
 use crate::driver::NodeDriver;
 use crate::peers::proposer::Proposer;
 use crate::peers::stop_gate;
-use crate::plane::exchange_frame::GROUPS_SINCE;
 use crate::plane::group_gate::Inputs;
 use crate::read::read_error::ReadError;
 use crate::read::reader::Reader;
@@ -53,6 +52,7 @@ use crate::write::late_puts::LatePuts;
 use crate::write::put_timer::{Counts, PutTimer};
 use crate::write::rounds::{Pacer, Round, Rounds};
 use crate::write::writer::recent_leaves::RecentLeaves;
+use crate::write::writer::version_raise::raise_version;
 
 /// A command waiting for the next batch.
 pub(crate) type Submission = write_batch::Submission<Asker>;
@@ -94,7 +94,6 @@ pub(crate) struct Writer {
     /// Lets small blocks share their transfers and syncs.
     transfers: Rounds,
     pub(crate) late_puts: Arc<LatePuts>,
-    transport: Arc<dyn Transport>,
     pub(crate) fence: Arc<Fence>,
     pub(crate) removal_fence: Arc<RemovalFence>,
     pub(crate) recent_leaves: Arc<RecentLeaves>,
@@ -122,7 +121,6 @@ impl Writer {
         driver: NodeDriver,
         waiting: Arc<Waiting>,
         put_timer: Arc<PutTimer>,
-        transport: Arc<dyn Transport>,
         distance: Distance,
         (fence, removal_fence): (Fence, Arc<RemovalFence>),
     ) -> (Self, mpsc::Receiver<Submission>) {
@@ -141,7 +139,6 @@ impl Writer {
             inlining: Arc::default(),
             transfers: Rounds::start(distance),
             late_puts: Arc::default(),
-            transport,
             fence: Arc::new(fence),
             removal_fence,
             recent_leaves: Arc::default(),
@@ -262,12 +259,10 @@ impl Writer {
     /// The length limit for inlined blocks, once so many further puts and bytes are under way.
     fn inline_bytes_max_beside(&self, puts: usize, bytes: usize) -> u32 {
         let puts = puts + self.limits.puts_max.saturating_sub(self.puts.available_permits());
-        let take_groups = |peer: PeerStatus| GROUPS_SINCE <= self.transport.wire_version(peer.node);
-        let connected = || self.transport.peers().into_iter().filter(|peer| peer.connected.is_some());
         let bytes = bytes + (self.limits.put_bytes_max as usize).saturating_sub(self.put_bytes.available_permits());
         let factor = runtime::load_factor();
         let (puts, bytes) = (puts * factor, bytes * factor * factor);
-        let bytes_max = self.inlining.bytes_max(self.now(), puts, bytes, || connected().all(take_groups));
+        let bytes_max = self.inlining.bytes_max(self.now(), puts, bytes);
         (bytes_max / factor as u32).min(self.limits.inline_bytes_max)
     }
 
@@ -525,6 +520,7 @@ async fn propose_batches(
     limits: BatchLimits,
     mut pacer: Pacer,
 ) {
+    Box::pin(raise_version(queue, gathered, &proposer, limits)).await;
     let batches = Arc::new(Semaphore::new(BATCHES_MAX));
     let writes = |submission: &Submission| writes_of(&submission.request);
     while let Ok(place) = Arc::clone(&batches).acquire_owned().await {

@@ -31,7 +31,7 @@ pub(super) fn check(lists: &BTreeMap<String, String>) -> Result<(), anyhow::Erro
 /// list deletes what remains of the backup's version.
 pub(super) fn replace(catalog: &mut RestoredCatalog, lists: &BTreeMap<String, String>) -> Result<(), anyhow::Error> {
     for (key, list) in lists {
-        apply(catalog, [RequestCommand::RaiseVersion(ClusterVersion::Denylists)])?;
+        apply(catalog, [RequestCommand::RaiseVersion(ClusterVersion::NEWEST)])?;
         let run = Stored { generation: catalog.state().position.index.0, bytes: list.len() };
         for (page, bytes) in list.as_bytes().chunks(PARTS_PER_ENTRY * PART_BYTES).enumerate() {
             let mut parts = Vec::new();

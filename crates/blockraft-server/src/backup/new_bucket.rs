@@ -108,7 +108,7 @@ impl NewBucket {
         let folder = Folder::new(Arc::clone(&self.store), takeover.folder.clone(), Some(&holder));
         let offline = Arc::new(OfflineHost::new(catalog, folder.clone(), None));
         let tier = self.attach(&offline, rand::random()).await.context("attaching the bucket")?;
-        offline.apply(RequestCommand::RaiseVersion(ClusterVersion::Upkeep).into())?;
+        offline.apply(RequestCommand::RaiseVersion(ClusterVersion::NEWEST).into())?;
         let (host, address): (&dyn Host, _) = (&*offline, self.address_of(&takeover.folder));
         let taken = folder.take_over(&backup.id, epoch, takeover.hearing()).await;
         ensure!(

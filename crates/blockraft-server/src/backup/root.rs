@@ -234,11 +234,7 @@ impl<'a> RootRestore<'a> {
             }
             match pin.set(client).await {
                 Ok(outcome) => report(&pin, outcome),
-                Err(
-                    error @ (GraphError::Impossible { .. }
-                    | GraphError::TooOld { .. }
-                    | GraphError::MemberTooOld { .. }),
-                ) => refused.push((pin, error)),
+                Err(error @ GraphError::Impossible { .. }) => refused.push((pin, error)),
                 Err(error) => return Err(error.into()),
             }
         }
@@ -301,11 +297,7 @@ impl RestoredPin {
         let (pins, mut search) = (self.pin_set(client), PinSearch::default());
         search.text.clone_from(&self.options.name);
         loop {
-            let page = match pins.search(&search).await {
-                // Such a cluster has no expiries, so pinning again changes nothing.
-                Err(GraphError::TooOld { .. } | GraphError::MemberTooOld { .. }) => return Ok(None),
-                page => page?,
-            };
+            let page = pins.search(&search).await?;
             let found = page.pins.into_iter().find(is_same);
             if found.is_some() || page.next.is_none() {
                 return Ok(found);

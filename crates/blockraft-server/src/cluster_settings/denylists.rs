@@ -120,7 +120,7 @@ pub(super) async fn replace_list(
     // Each of these files belongs to a value that this change replaces, or to a writer that it overtakes.
     let (found_index, index) = read_index(client, key).await?;
     let older = ListFile::all_in(&index);
-    if list.len() <= INLINE_BYTES_MAX || !allows_files(client).await? {
+    if list.len() <= INLINE_BYTES_MAX {
         write(client, key, found, list).await?;
         delete_files(client, key, &older).await;
         return Ok(());
@@ -161,7 +161,6 @@ pub(super) async fn remove_list(client: &Client, key: &str) -> Result<bool, Clus
 }
 
 async fn check_new_name(client: &Client, key: &str) -> Result<(), ClusterSettingError> {
-    client.require_denylists_version().await?;
     let mut others = names(client).await?;
     others.retain(|(other, _)| other != key);
     let problem = if NAMED_DENYLISTS_MAX <= others.iter().filter(|(_, is_set)| *is_set).count() {
@@ -172,13 +171,6 @@ async fn check_new_name(client: &Client, key: &str) -> Result<(), ClusterSetting
         return Ok(());
     };
     Err(ClusterSettingError::Invalid(problem))
-}
-
-async fn allows_files(client: &Client) -> Result<bool, GraphError> {
-    match client.require_denylists_version().await {
-        Err(GraphError::TooOld { .. } | GraphError::MemberTooOld { .. }) => Ok(false),
-        required => required.map(|()| true),
-    }
 }
 
 /// Stores and pins a file. Returns false if the cluster's `block_bytes_max` is too small for it.

@@ -35,11 +35,6 @@ pub async fn differences(client: &Client, nodes: &[Asked]) -> Result<Vec<String>
     if !nodes.is_empty() && nodes.iter().all(lacks_gateway) {
         sentences.push(UNSERVED.to_owned());
     }
-    let statuses = nodes.iter().filter_map(|(_, status)| status.as_ref().ok());
-    let old = Vec::from_iter(statuses.filter(|status| status.release.starts_with("0.3.")).map(|status| status.node));
-    if !old.is_empty() && is_pin_expiry_paused(client).await.unwrap_or(false) {
-        sentences.extend(old.iter().map(|node| format!("node {node} ignores pin_expiry_paused: upgrade it")));
-    }
     Ok(sentences)
 }
 

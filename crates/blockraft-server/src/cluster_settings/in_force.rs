@@ -26,8 +26,7 @@ async fn problem_of(client: &Client, node: NodeId, key: &str) -> Option<String> 
     let (deadline, mut failures) = (Instant::now() + LOAD_TIMEOUT, 0);
     while Instant::now() < deadline {
         match client.setting_status_of(node, key).await {
-            // An older member serves nothing while it loads a list.
-            Ok(SettingStatus::InForce) | Err(InspectError::OldRelease) => return None,
+            Ok(SettingStatus::InForce) => return None,
             Ok(SettingStatus::Unusable) => return Some(format!("node {node} can't read it")),
             Ok(SettingStatus::Loading) => failures = 0,
             _ if failures == FAILURES_MAX => return None,

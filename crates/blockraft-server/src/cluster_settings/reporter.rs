@@ -9,7 +9,7 @@ use blockraft_catalog::{Label, ReferenceChange, Target};
 use blockraft_http::{ActiveDenylist, Hosts};
 use blockraft_member::settings_records::cid_of;
 use blockraft_node::token::{TOKENS, Token};
-use blockraft_node::{ClusterVersion, Consistency, Node};
+use blockraft_node::{Consistency, Node};
 use tokio::sync::watch;
 use tokio::time::sleep;
 use tracing::debug;
@@ -66,8 +66,6 @@ impl Reporter {
                 .any(|stance| stance.own.is_some());
         let target = is_needed.then(|| Target(cid_of(&stances)));
         if expected != target && members.iter().any(|member| member == name.as_str()) {
-            // A member of an older release has no record, and would seem to differ.
-            node.require_version(ClusterVersion::Upkeep).await?;
             node.change_reference(ReferenceChange { name, expected, target }).await?;
         }
         for (name, record) in records {

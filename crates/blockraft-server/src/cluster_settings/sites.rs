@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use blockraft_catalog::{ClusterVersion, Label};
+use blockraft_catalog::Label;
 use blockraft_http::Hosts;
 use blockraft_node::Node;
 use tokio::sync::watch;
@@ -18,11 +18,9 @@ pub(super) async fn keep_sites(node: Node, mut hosts: watch::Receiver<Arc<Hosts>
             hosts.borrow_and_update().sites().filter_map(|(_, name)| Label::new(name).ok()).collect();
         // A member without sites only tidies, which can wait.
         let mut rest = if sites.is_empty() { PERIOD } else { FAILURE_REST };
-        if ClusterVersion::Upkeep <= node.cluster_version() {
-            match Box::pin(node.serve_sites(&sites)).await {
-                Ok(()) => rest = PERIOD,
-                Err(error) => debug!(%error, "sites_not_recorded"),
-            }
+        match Box::pin(node.serve_sites(&sites)).await {
+            Ok(()) => rest = PERIOD,
+            Err(error) => debug!(%error, "sites_not_recorded"),
         }
         if let Ok(Err(_)) = timeout(rest, hosts.changed()).await {
             return;

@@ -56,11 +56,6 @@ pub(super) async fn read(client: &Client, key: &str) -> Result<Found, ClusterSet
 
 /// Fails if the key has changed since it was `found`.
 pub(super) async fn write(client: &Client, key: &str, found: Found, value: &str) -> Result<(), ClusterSettingError> {
-    if key == PIN_EXPIRY_PAUSED && value == "true" || SHORT_VALUE_BYTES_MAX < value.len() {
-        refuse_old_members(client, &["0.1.", "0.2.", "0.3."]).await?;
-    } else if found.record.is_none() {
-        refuse_old_members(client, &["0.1.", "0.2."]).await?;
-    }
     settings_store::write(&References(client, Consistency::Linearizable), key, found, value).await.map_err(failed)
 }
 
@@ -74,13 +69,6 @@ pub(super) fn failed(failure: Failure<GraphError>) -> ClusterSettingError {
         Failure::Overtaken(key) => ClusterSettingError::Overtaken(key),
         Failure::Store(error) => error.into(),
     }
-}
-
-/// Members of these releases would store the value, and ignore it.
-async fn refuse_old_members(client: &Client, releases: &[&str]) -> Result<(), GraphError> {
-    let mut answers = client.status_all().await.into_iter().filter_map(|(_, status)| status.ok());
-    let old = answers.find(|status| releases.iter().any(|old| status.release.starts_with(old)));
-    old.map_or(Ok(()), |status| Err(GraphError::TooOld { node: status.node }))
 }
 
 pub(super) struct References<'a>(pub(super) &'a Client, pub(super) Consistency);

@@ -48,8 +48,7 @@ pub(crate) struct Running {
     pub(crate) next_id: NodeId,
     pub(crate) genesis: Vec<MemberEntry>,
     pub(crate) members: Vec<Known>,
-    /// The addresses in the member's plan, by name. Empty without a plan, and from release 0.2.0.
-    #[serde(default)]
+    /// The addresses in the member's plan, by name. Empty without a plan.
     pub(crate) listed: BTreeMap<String, String>,
 }
 
@@ -109,7 +108,7 @@ pub(crate) async fn ask(
     let answered = timeout(ANSWER_TIMEOUT, connection.request(Bytes::from_static(QUESTION), Bytes::new())).await;
     connection.close().await;
     let answered = answered.ok().with_context(|| format!("no answer from {address} in time"))?;
-    toml::from_slice(&answered?.0).ok().with_context(|| format!("{address} runs a release before 0.2.0"))
+    toml::from_slice(&answered?.0).ok().with_context(|| format!("the response from {address} is unreadable: is it a blockraft node?"))
 }
 
 /// Answers for a running node, if the head of a request is the question.

@@ -1,0 +1,36 @@
+//! The cluster version, as this node has applied it.
+
+use blockraft_catalog::ClusterVersion;
+use blockraft_member::write_error::WriteError;
+use tokio::time::timeout;
+
+use crate::node::Node;
+
+impl Node {
+    /// The version of the log commands and rules in use, as far as this node has applied the log.
+    #[must_use]
+    pub fn cluster_version(&self) -> ClusterVersion {
+        self.shared.rows.cluster_version().map(|version| version.value).unwrap_or_default()
+    }
+
+    /// Waits until this node has applied at least `version`. The leader raises the version as soon as it has a quorum.
+    ///
+    /// Writes wait by themselves. Call this method before a read whose result depends on the version.
+    ///
+    /// # Errors
+    /// [`WriteError::NotProposed`] after the request timeout. The call may be repeated after any error.
+    pub async fn require_version(&self, version: ClusterVersion) -> Result<(), WriteError> {
+        if version <= self.cluster_version() {
+            return Ok(());
+        }
+        let driver = &self.shared.driver;
+        let applied = async {
+            let mut index = driver.applied_index();
+            while self.cluster_version() < version {
+                index = driver.wait_applied(index.next()).await.map_err(|_| WriteError::Stopping)?;
+            }
+            Ok(())
+        };
+        Box::pin(timeout(self.shared.request_timeout, applied)).await.map_err(|_| self.unwritten())?
+    }
+}

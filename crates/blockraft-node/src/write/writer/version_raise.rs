@@ -1,0 +1,86 @@
+//! Raises the cluster version before any other command of this node enters the log.
+//!
+//! New, restored and old clusters all start below the newest version, and replay their logs under the stored version's
+//! rules. Only a log entry may raise it, because members that stopped at different positions would otherwise diverge. A
+//! quorum is enough: every release that may connect knows the newest version.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use blockraft_catalog::batch::{BatchBuilder, BatchLimits};
+use blockraft_catalog::{AnyRequest, ClusterVersion, RequestCommand};
+use blockraft_member::forwarding::BatchFate;
+use blockraft_peers::Repeat;
+use blockraft_types::Role;
+use blockraft_wire::node::NotProposed;
+use bytes::Bytes;
+use tokio::sync::{Semaphore, mpsc};
+use tokio::time::sleep;
+use tracing::{info, warn};
+
+use crate::peers::proposer::Proposer;
+use crate::runtime;
+use crate::write::writer::{Submission, tell};
+
+/// Returns once the newest version is committed, or the queue is closed. Commands wait in `gathered` and in the queue.
+///
+/// A leader proposes the raise at once. Another node proposes it only if it has a command, since the leader may run
+/// 0.7.0, or this node may be behind. After a failure, the waiting commands are refused, and retry until their timeouts.
+pub(super) async fn raise_version(
+    queue: &mut mpsc::Receiver<Submission>,
+    gathered: &mut Vec<Submission>,
+    proposer: &Proposer,
+    limits: BatchLimits,
+) {
+    let mut roles = proposer.requests.driver().roles();
+    let places = Arc::new(Semaphore::new(1));
+    let mut has_warned = false;
+    while !proposer.has_newest_version() {
+        let leads = roles.borrow_and_update().role == Role::Leader;
+        if !leads && gathered.is_empty() {
+            tokio::select! {
+                biased;
+                submission = queue.recv() => match submission {
+                    Some(submission) => gathered.push(submission),
+                    None => return,
+                },
+                Ok(()) = runtime::ordered(roles.changed()) => {}
+            }
+            continue;
+        }
+        let place = Arc::clone(&places).acquire_owned().await.expect("the semaphore is never closed");
+        let refusal = match proposer.commit(raise(limits), &[], Repeat::Safe, place).await {
+            BatchFate::Committed { .. } => return info!("all_members_upgraded"),
+            // A leader of 0.7.0 raises the version only while all members are connected.
+            BatchFate::NotProposed { reason: NotProposed::Invalid, leader } => {
+                if !core::mem::replace(&mut has_warned, true) {
+                    warn!(member = leader.map(|leader| leader.0), "upgrade_waits_for_member");
+                }
+                BatchFate::NotProposed { reason: NotProposed::Transferring, leader }
+            }
+            refusal @ BatchFate::NotProposed { .. } => refusal,
+            // Whatever became of the raise, the commands weren't sent.
+            BatchFate::Unknown { .. } => BatchFate::unsent(roles.borrow().leader),
+        };
+        gathered.extend(core::iter::from_fn(|| queue.try_recv().ok()));
+        tell(gathered.drain(..).map(|submission| submission.asker).collect(), &refusal);
+        if leads {
+            sleep(RETRY_PAUSE).await;
+        }
+    }
+}
+
+fn raise(limits: BatchLimits) -> Bytes {
+    const {
+        assert!(
+            matches!(ClusterVersion::NEWEST, ClusterVersion::Denylists),
+            "0.7.0 can't apply a newer version: raise to it only once the wire version of every member allows it"
+        );
+    };
+    let mut batch = BatchBuilder::new(limits);
+    let command = RequestCommand::RaiseVersion(ClusterVersion::NEWEST).into();
+    batch.push_any(AnyRequest { turn: None, command }).expect("an empty batch takes any short command");
+    batch.finish()
+}
+
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
