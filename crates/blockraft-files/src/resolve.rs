@@ -66,7 +66,6 @@ pub enum OpenError {
 /// # Errors
 ///
 /// [`ResolvePathError`] with the name or block in question.
-#[expect(clippy::result_large_err, reason = "the error type is released, and can't change")]
 pub async fn resolve<A: BlockAccess + ?Sized>(access: &A, path: ContentPath) -> Result<Cid, ResolvePathError> {
     drive(access, &mut Resolver::new(path), Resolver::step, Resolver::give).await
 }

@@ -25,8 +25,7 @@ impl Node {
         health.is_shutting_down = self.is_shutting_down();
         let exchange = self.shared.exchange.borrow();
         health.lacks_copies |= awaits_copies.unwrap_or(true);
-        health.snapshot_blocks =
-            (exchange.import == SnapshotImportStatus::Running).then_some(exchange.snapshot_blocks);
+        health.snapshot_blocks = (exchange.import == SnapshotImportStatus::Running).then_some(exchange.snapshot_blocks);
         health
     }
 

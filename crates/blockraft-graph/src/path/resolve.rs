@@ -50,7 +50,7 @@ pub enum ResolveError {
     #[error("no {:?} in {directory}", String::from_utf8_lossy(name))]
     Absent {
         /// The directory.
-        directory: Cid,
+        directory: Box<Cid>,
         /// The missing name.
         name: Bytes,
     },
@@ -66,7 +66,7 @@ pub enum ResolveError {
     #[error("can't look for {:?} in {cid}: no paths through {}", String::from_utf8_lossy(name), cid.codec())]
     Codec {
         /// The block.
-        cid: Cid,
+        cid: Box<Cid>,
         /// The name.
         name: Bytes,
     },
@@ -106,7 +106,9 @@ impl Resolver {
                     return Ok(Step::Need(cids));
                 }
                 Ok(Step::Ready(Some(entry))) => self.cid = entry.cid,
-                Ok(Step::Ready(None)) => return Err(ResolveError::Absent { directory: self.cid.clone(), name }),
+                Ok(Step::Ready(None)) => {
+                    return Err(ResolveError::Absent { directory: Box::new(self.cid.clone()), name });
+                }
                 Err(source) => return Err(ResolveError::Directory { name, source: Box::new(source) }),
             }
         }
@@ -116,7 +118,7 @@ impl Resolver {
     fn begin(&self, name: Bytes) -> Result<Lookup, ResolveError> {
         match self.cid.codec() {
             Codec::DAG_PB => Ok(Lookup::new(self.cid.clone(), name)),
-            _ => Err(ResolveError::Codec { cid: self.cid.clone(), name }),
+            _ => Err(ResolveError::Codec { cid: Box::new(self.cid.clone()), name }),
         }
     }
 }

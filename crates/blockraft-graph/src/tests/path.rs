@@ -88,9 +88,9 @@ fn a_path_leads_through_directories_or_says_where_it_ends() {
     assert_eq!(resolve(""), Ok(root.clone()));
     assert_eq!(resolve("b/c"), Ok(directories[2].clone()));
     assert_eq!(resolve("b/c/file"), Ok(file.clone()));
-    let absent = ResolveError::Absent { directory: directories[1].clone(), name: "x".into() };
+    let absent = ResolveError::Absent { directory: directories[1].clone().into(), name: "x".into() };
     assert_eq!(resolve("b/x/file"), Err(absent));
-    assert_eq!(resolve("b/c/file/x"), Err(ResolveError::Codec { cid: file, name: "x".into() }));
+    assert_eq!(resolve("b/c/file/x"), Err(ResolveError::Codec { cid: file.into(), name: "x".into() }));
 }
 
 #[test]
@@ -98,7 +98,7 @@ fn names_below_other_formats_are_refused() {
     let multihash = Multihash::of(HashCode::Sha2_256, b"x");
     let cid = Cid::v1(Codec::DAG_CBOR, multihash);
     let path: ContentPath = format!("{cid}/a").parse().unwrap();
-    assert_eq!(Resolver::new(path).step(), Err(ResolveError::Codec { cid, name: "a".into() }));
+    assert_eq!(Resolver::new(path).step(), Err(ResolveError::Codec { cid: cid.into(), name: "a".into() }));
 
     let mut store = Store::default();
     let broken = Cid::v1(Codec::DAG_PB, *store.put_raw(b"x").multihash().unwrap());

@@ -54,11 +54,7 @@ impl Inbox {
             if let Incoming::Connected(peer) = &incoming {
                 self.clock.ask(peer.node);
             }
-            match self
-                .proposer
-                .requests
-                .take(incoming, |_, message, bodies| self.decode_bodies(message, bodies))
-            {
+            match self.proposer.requests.take(incoming, |_, message, bodies| self.decode_bodies(message, bodies)) {
                 Some(Work::Serve(answer)) => drop(runtime::spawn(answer)),
                 Some(Work::Forward(forwarded)) => drop(runtime::spawn(Arc::clone(&self.proposer).serve(forwarded))),
                 Some(Work::Other { from, frame }) => {

@@ -26,7 +26,10 @@ impl StopGate {
 
 /// Whether the command passes a closed gate. The commands that reopen it wait for the version raise.
 pub(crate) const fn passes(request: &AnyRequest) -> bool {
-    matches!(request.command, AnyCommand::Graph(GraphCommand::Cold(_) | GraphCommand::Request(RequestCommand::RaiseVersion(_))))
+    matches!(
+        request.command,
+        AnyCommand::Graph(GraphCommand::Cold(_) | GraphCommand::Request(RequestCommand::RaiseVersion(_)))
+    )
 }
 
 /// `None` unless the cluster stores restore points now.

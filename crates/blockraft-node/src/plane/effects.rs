@@ -34,9 +34,7 @@ use crate::driver::NodeDriver;
 use crate::plane::block_writes::{write_one, write_together};
 use crate::plane::deferred_stores::DeferredStores;
 use crate::plane::effect_queue::{EffectReceiver, Effects, Parcel, Serve};
-use crate::plane::exchange_frame::{
-    self, Delivery, GROUP_MEMBERS_MAX,
-};
+use crate::plane::exchange_frame::{self, Delivery, GROUP_MEMBERS_MAX};
 use crate::plane::group_gate::Inputs;
 use crate::plane::snapshot_tasks::Exports;
 use crate::runtime;

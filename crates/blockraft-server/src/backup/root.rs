@@ -1,7 +1,5 @@
 //! Restores one graph and its pins from backups into a running cluster.
 
-#![expect(clippy::result_large_err, reason = "`RootRestoreError` is released, and can't change")]
-
 use std::collections::BTreeSet;
 use std::time::{Duration, UNIX_EPOCH};
 

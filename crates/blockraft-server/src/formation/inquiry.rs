@@ -108,7 +108,9 @@ pub(crate) async fn ask(
     let answered = timeout(ANSWER_TIMEOUT, connection.request(Bytes::from_static(QUESTION), Bytes::new())).await;
     connection.close().await;
     let answered = answered.ok().with_context(|| format!("no answer from {address} in time"))?;
-    toml::from_slice(&answered?.0).ok().with_context(|| format!("the response from {address} is unreadable: is it a blockraft node?"))
+    toml::from_slice(&answered?.0)
+        .ok()
+        .with_context(|| format!("the response from {address} is unreadable: is it a blockraft node?"))
 }
 
 /// Answers for a running node, if the head of a request is the question.

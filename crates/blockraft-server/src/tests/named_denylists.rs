@@ -168,4 +168,3 @@ async fn rules_are_appended_to_a_list_file_on_a_full_disk_and_apply_when_the_cal
     assert!(header.starts_with("line 1 of the appended list"), "{header}");
     server.shutdown().await.unwrap();
 }
-

@@ -26,12 +26,10 @@ impl Editor {
         self.restricted(self.node.folders())
     }
 
-    #[expect(clippy::result_large_err, reason = "the error type is released, and can't change")]
     pub(crate) async fn open(&self) -> Result<Folders, FoldersError> {
         Ok(self.restricted(self.node.open_folders().await?))
     }
 
-    #[expect(clippy::result_large_err, reason = "the error type is released, and can't change")]
     pub(crate) async fn change(&self, change: &Change) -> Result<(), FoldersError> {
         self.folders().change(&self.access, change).await
     }
