@@ -6,7 +6,6 @@ use std::sync::Arc;
 use parking_lot::RwLock;
 use rustls::ServerConfig;
 use rustls::crypto::ring;
-use rustls::version::{TLS12, TLS13};
 use rustls_pki_types::pem::{self, PemObject};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use thiserror::Error;
@@ -89,8 +88,8 @@ fn read(certificate: &str, key: &str) -> Result<Shown, TlsError> {
     let key = PrivateKeyDer::from_pem_slice(key.as_bytes()).map_err(TlsError::Key)?;
     #[expect(deprecated, reason = "the IPFS node uses ring, although it has no post-quantum key exchange")]
     let builder = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()));
-    // By default, nginx before 1.23.4 offers its upstreams at most TLS 1.2.
-    let builder = builder.with_protocol_versions(&[&TLS13, &TLS12])?.with_no_client_auth();
+    // Our feature `tls12` adds TLS 1.2 to the defaults: nginx before 1.23.4 offers its upstreams no later version.
+    let builder = builder.with_safe_default_protocol_versions()?.with_no_client_auth();
     let mut config = builder.with_single_cert(chain, key)?;
     config.alpn_protocols = vec![HTTP_2.to_vec(), b"http/1.1".to_vec()];
     Ok(Shown { config: Arc::new(config), end })

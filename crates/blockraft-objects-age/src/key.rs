@@ -1,4 +1,8 @@
 //! The secret key, and the text of its file.
+//!
+//! The key type is X25519, although the `age` crate recommends its post-quantum type for new keys. The `age` command, with
+//! which the manual decrypts backups, reads that type only from version 1.3, and Debian 12 has 1.1. Release 0.7.0 couldn't
+//! read its longer headers either: it would take them for damage, and add backups under any other key.
 
 #![allow(deprecated, reason = "the `age` command reads post-quantum keys only from version 1.3")]
 
@@ -20,7 +24,9 @@ pub struct EncryptionKey {
 
 /// The text is not a key file. The error never quotes the text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("expected one valid `AGE-SECRET-KEY-1…` line per key, without a passphrase")]
+#[error(
+    "expected one valid `AGE-SECRET-KEY-1…` line per key, without a passphrase; post-quantum keys aren't supported"
+)]
 #[non_exhaustive]
 pub struct InvalidKey;
 

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use age::secrecy::ExposeSecret;
 use blockraft_objects::{ErrorKind, MemoryObjects, ObjectInfo, ObjectStore, suite};
 use blockraft_test_inputs::check_parser;
 use bytes::Bytes;
@@ -124,6 +125,13 @@ fn mutated_key_files_give_the_key_of_age_keygen_or_none() {
         assert_eq!(key.to_key_file(), KEY_FILE);
         true
     });
+}
+
+#[test]
+fn a_post_quantum_key_is_refused_with_the_reason() {
+    let key = age::pq::Identity::generate().to_string();
+    let error = key.expose_secret().parse::<EncryptionKey>().unwrap_err();
+    assert!(error.to_string().contains("post-quantum keys aren't supported"), "{error}");
 }
 
 const CHUNK: u64 = 64 << 10;

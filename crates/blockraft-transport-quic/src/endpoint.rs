@@ -65,6 +65,7 @@ pub(crate) fn endpoint(
     server: Option<ServerConfig>,
     limits: &QuicLimits,
 ) -> io::Result<(Endpoint, PortReleased)> {
+    // quinn's default has a random key. A restarted node must compute the same tokens, so the algorithm is fixed too.
     let hmac_key = hmac::Key::new(hmac::HMAC_SHA256, &reset_key.0);
     let mut config = EndpointConfig::new(Arc::new(hmac_key));
     // Connection ids carry a keyed checksum. With another key, a restarted node would take the ids of old connections

@@ -24,6 +24,10 @@
 //! your program's other users of rustls have, because rustls's plain `ClientConfig::builder()` panics if a program enables
 //! both and installs no default. Members with different providers connect, and read each other's credentials.
 //!
+//! Cipher suites and key exchanges are rustls's defaults for the provider, and new keys have rcgen's default type. Only
+//! `aws-lc-rs` has a post-quantum key exchange. A handshake takes one round trip, or two when a member with `aws-lc-rs`
+//! dials one with `ring`.
+//!
 //! # Example
 //!
 //! For a `RaftNode`, [`Quic::from_secret`] is all that is needed. The example binds two transports by hand, without Raft.

@@ -104,6 +104,7 @@ impl Quic {
             boot,
             // With one key for all, a stranger could get from one member the token that ends another's connection.
             reset_key: ResetKey::from_bytes(self.derive(&[b"reset", &node.0.to_be_bytes()])),
+            // Every release offers only this version here. `RaftNode` exchanges its own over the connection.
             wire_versions: 1..=1,
             policy: binding.policy(),
             limits: QuicLimits::default(),
@@ -145,7 +146,7 @@ impl KeyType for Length {
     }
 }
 
-/// Salt and labels are part of the protocol: members that differ in them don't connect.
+/// HKDF-SHA-256, the salt and the labels are part of the protocol: members that differ in them don't connect.
 const SALT: &[u8] = b"blockraft shared secret 1";
 
 /// 128 bits in hexadecimal digits.

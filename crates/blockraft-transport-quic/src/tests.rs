@@ -10,5 +10,6 @@ mod line;
 mod lost_keys;
 mod mutated;
 mod renewal;
+mod round_trips;
 mod secret;
 mod succession;

@@ -10,7 +10,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use blockraft_types::ClusterId;
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
-    KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, PKCS_ED25519, PublicKeyData, SanType,
+    KeyUsagePurpose, PKCS_ED25519, PublicKeyData, SanType,
 };
 use thiserror::Error;
 use x509_parser::parse_x509_certificate;
@@ -18,17 +18,19 @@ use x509_parser::parse_x509_certificate;
 use crate::lost_keys::KeyFingerprint;
 use crate::pki::bundle;
 use crate::pki::credentials::{Credentials, certificate, certificate_with_key};
-use crate::provider::signature::{ECDSA_P256_SHA256_ASN1, UnparsedPublicKey};
+use crate::provider::provider;
 use crate::subject::Subject;
 
 pub use crate::pki::validity::Validity;
 
 /// A cluster's certificate authority, with its private key.
 ///
+/// New keys have rcgen's default type. An authority whose key has another type issues certificates for them too.
+///
 /// Keep the key only where `init`, `members invite`, `members renew` and `client` run.
 pub struct Authority {
     cluster: ClusterId,
-    /// The trusted certificates. A trusted predecessor's comes first, since earlier releases read only the first.
+    /// The trusted certificates. A trusted predecessor's comes first.
     certificate_pem: String,
     key: KeyPair,
     /// The certificate in which the predecessor vouches for this authority. `None` without a predecessor, or after its
@@ -80,15 +82,14 @@ impl Authority {
     ///
     /// [`IssueError::Certificate`] when the key can't be generated.
     pub fn generate_for(cluster: ClusterId, validity: Validity) -> Result<Self, IssueError> {
-        let failed = |source| IssueError::Certificate { cluster, source };
-        let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(failed)?;
+        let key = KeyPair::generate().map_err(|source| IssueError::Certificate { cluster, source })?;
         Self::with_key(cluster, key, validity)
     }
 
     /// Issues credentials that never end, under the authority that `seed` determines.
     ///
-    /// The authority's key is Ed25519, the only kind that ring makes from a seed. Succession needs P-256, so the authority
-    /// itself isn't returned.
+    /// The authority's key is always Ed25519: all members must derive the same key, whatever their release, and ring makes
+    /// no other type from a seed.
     pub(crate) fn issue_from_seed(seed: &[u8; 32], subject: &Subject) -> Result<Credentials, IssueError> {
         let cluster = subject.cluster();
         let key = KeyPair::from_pkcs8_der_and_sign_algo(&[ED25519_PKCS8_HEAD, seed].concat().into(), &PKCS_ED25519);
@@ -97,7 +98,7 @@ impl Authority {
         Self::with_key(cluster, key, always)?.issue_for(subject, always)
     }
 
-    fn with_key(cluster: ClusterId, key: KeyPair, validity: Validity) -> Result<Self, IssueError> {
+    pub(crate) fn with_key(cluster: ClusterId, key: KeyPair, validity: Validity) -> Result<Self, IssueError> {
         let failed = |source| IssueError::Certificate { cluster, source };
         let mut params = authority_params(cluster);
         validity.apply(&mut params);
@@ -219,11 +220,20 @@ impl Authority {
     ///
     /// [`IssueError`].
     pub fn issue_for(&self, subject: &Subject, validity: Validity) -> Result<Credentials, IssueError> {
+        let key = KeyPair::generate().map_err(|source| IssueError::Certificate { cluster: self.cluster, source })?;
+        self.certify(&key, subject, validity)
+    }
+
+    pub(crate) fn certify(
+        &self,
+        key: &KeyPair,
+        subject: &Subject,
+        validity: Validity,
+    ) -> Result<Credentials, IssueError> {
         if subject.cluster() != self.cluster {
             return Err(IssueError::OtherCluster { authority: self.cluster, subject: subject.cluster() });
         }
         let failed = |source| IssueError::Certificate { cluster: self.cluster, source };
-        let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(failed)?;
         let mut params = CertificateParams::default();
         let name = subject.to_string().as_str().try_into().map_err(failed)?;
         params.subject_alt_names = vec![SanType::URI(name)];
@@ -237,7 +247,7 @@ impl Authority {
         validity.apply(&mut params);
         let issuer_params = authority_params(self.cluster);
         let issuer = Issuer::from_params(&issuer_params, &self.key);
-        let certificate = params.signed_by(&key, &issuer).map_err(failed)?;
+        let certificate = params.signed_by(key, &issuer).map_err(failed)?;
         Ok(Credentials {
             certificate_pem: certificate.pem() + self.voucher_pem.as_deref().unwrap_or_default(),
             key_pem: key.serialize_pem(),
@@ -263,8 +273,11 @@ impl Authority {
     fn has_signed(&self, pem: &str) -> bool {
         let Ok(certificate) = certificate("certificate", pem) else { return false };
         let Ok((_, signed)) = parse_x509_certificate(&certificate) else { return false };
-        let key = UnparsedPublicKey::new(&ECDSA_P256_SHA256_ASN1, self.key.public_key_raw());
-        key.verify(signed.tbs_certificate.as_ref(), &signed.signature_value.data).is_ok()
+        let key = self.key.public_key_raw();
+        // An algorithm for another type of key rejects the key.
+        provider().signature_verification_algorithms.all.iter().any(|algorithm| {
+            algorithm.verify_signature(key, signed.tbs_certificate.as_ref(), &signed.signature_value.data).is_ok()
+        })
     }
 }
 

@@ -9,7 +9,7 @@ use blockraft_types::ClusterId;
 use rustls::client::Resumption;
 use rustls::server::NoServerSessionStorage;
 use rustls::version::TLS13;
-use rustls::{ClientConfig, RootCertStore, ServerConfig};
+use rustls::{ClientConfig, RootCertStore, ServerConfig, SupportedProtocolVersion};
 use rustls_pki_types::CertificateDer;
 
 use crate::pki::credentials::{Credentials, CredentialsError, Parsed};
@@ -29,7 +29,7 @@ pub(crate) fn server(credentials: &Credentials, cluster: ClusterId) -> Result<Se
     let provider = provider();
     let verifier = MemberVerifier::new(cluster, trusting(authorities)?, Arc::clone(&provider))?;
     let mut config = ServerConfig::builder_with_provider(provider)
-        .with_protocol_versions(&[&TLS13])?
+        .with_protocol_versions(VERSIONS)?
         .with_client_cert_verifier(Arc::new(verifier))
         .with_single_cert(certificates, key)?;
     config.alpn_protocols = vec![PEER_ALPN.to_vec(), CLIENT_ALPN.to_vec()];
@@ -49,7 +49,7 @@ pub(crate) fn client(
     let provider = provider();
     let verifier = NodeVerifier { cluster, authorities: trusting(authorities)?, provider: Arc::clone(&provider) };
     let mut config = ClientConfig::builder_with_provider(provider)
-        .with_protocol_versions(&[&TLS13])?
+        .with_protocol_versions(VERSIONS)?
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(verifier))
         .with_client_auth_cert(certificates, key)?;
@@ -67,6 +67,9 @@ fn trusting(authorities: Vec<CertificateDer<'static>>) -> Result<Arc<RootCertSto
     }
     Ok(Arc::new(trusted))
 }
+
+/// QUIC forbids TLS 1.2 (RFC 9001, section 4.2), which is among the defaults if the program enables it in rustls.
+static VERSIONS: &[&SupportedProtocolVersion] = &[&TLS13];
 
 #[cfg(test)]
 mod tests;

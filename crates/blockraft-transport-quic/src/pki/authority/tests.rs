@@ -1,4 +1,5 @@
 use blockraft_types::{ClusterId, Incarnation, NodeId};
+use rcgen::{KeyPair, PKCS_ECDSA_P256_SHA256, PKCS_ECDSA_P384_SHA384, PKCS_ED25519};
 
 use crate::pki::authority::{AUTHORITY_DAYS, Authority, IssueError, Validity};
 use crate::subject::Subject;
@@ -15,6 +16,37 @@ fn a_certificate_names_exactly_its_subject() {
     assert_eq!(credentials.subject().unwrap(), node(CLUSTER));
     let client = Subject::Client { cluster: CLUSTER, name: "backup".parse().unwrap() };
     assert_eq!(Authority::generate(CLUSTER).unwrap().issue(&client).unwrap().subject().unwrap(), client);
+}
+
+#[test]
+fn new_keys_have_the_default_type_of_rcgen() {
+    let default = KeyPair::generate().unwrap().algorithm();
+    let authority = Authority::generate(CLUSTER).unwrap();
+    for key in [authority.key_pem(), authority.issue(&node(CLUSTER)).unwrap().key_pem] {
+        assert_eq!(KeyPair::from_pem(&key).unwrap().algorithm(), default);
+    }
+}
+
+/// Releases up to 0.7.0 stored P-256 keys.
+#[test]
+fn a_stored_authority_of_any_key_type_issues_and_gets_a_successor() {
+    for algorithm in [&PKCS_ECDSA_P256_SHA256, &PKCS_ECDSA_P384_SHA384, &PKCS_ED25519] {
+        let generate = || {
+            let key = KeyPair::generate_for(algorithm).unwrap();
+            Authority::with_key(CLUSTER, key, Validity::starting_now(AUTHORITY_DAYS)).unwrap()
+        };
+        let (stored, other) = (generate(), generate());
+        let old = Authority::from_pem(CLUSTER, stored.certificate_pem(), &stored.key_pem()).unwrap();
+        assert!(old.has_certificate(), "{algorithm:?}");
+        assert!(!Authority::from_pem(CLUSTER, other.certificate_pem(), &stored.key_pem()).unwrap().has_certificate());
+
+        let new = old.succeed().unwrap();
+        let (by_old, by_new) = (old.issue(&node(CLUSTER)).unwrap(), new.issue(&node(CLUSTER)).unwrap());
+        assert_eq!([&old, &new, &other].map(|authority| authority.has_issued(&by_old)), [true, false, false]);
+        assert_eq!([&old, &new, &other].map(|authority| authority.has_issued(&by_new)), [false, true, false]);
+        by_old.check_for_node(node(CLUSTER)).unwrap();
+        by_new.check_for_node(node(CLUSTER)).unwrap();
+    }
 }
 
 #[test]
@@ -42,10 +74,7 @@ fn no_debug_output_holds_a_private_key() {
 fn a_successor_is_read_back_from_its_texts_with_what_it_was_told() {
     let old = Authority::generate(CLUSTER).unwrap();
     let new = old.succeed().unwrap();
-    assert!(
-        new.certificate_pem().starts_with(old.certificate_pem().trim_end()),
-        "earlier releases read the first alone"
-    );
+    assert!(new.certificate_pem().starts_with(old.certificate_pem().trim_end()), "the predecessor comes first");
     let mut new = Authority::from_pem(CLUSTER, new.certificate_pem(), &new.key_pem()).unwrap();
     assert!(new.has_predecessor());
     let (by_old, by_new) = (old.issue(&node(CLUSTER)).unwrap(), new.issue(&node(CLUSTER)).unwrap());
