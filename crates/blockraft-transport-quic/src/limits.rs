@@ -116,7 +116,3 @@ pub const SEND_WINDOW_BYTES: u64 = 10 << 20;
 /// quinn hands over ten datagrams at once, and Linux takes 65,507 bytes in one call. With 6,500 bytes, the CPU time per
 /// byte is a third of the time with quinn's default of 1,452.
 pub const MTU_BYTES_MAX: u16 = 6_500;
-
-/// The largest datagram that release 0.1.0 sends on loopback.
-#[deprecated(since = "0.2.0", note = "`MTU_BYTES_MAX` applies to loopback too")]
-pub const LOOPBACK_MTU_BYTES_MAX: u16 = 65_000;

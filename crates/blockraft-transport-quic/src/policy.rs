@@ -23,7 +23,8 @@ impl Refusal {
             | Self::Closing
             | Self::TooMany
             | Self::ProtocolViolation
-            | Self::LostKey => None,
+            | Self::LostKey
+            | Self::TooOld => None,
         }
     }
 

@@ -46,6 +46,10 @@ pub enum Refusal {
     Superseded,
     /// The key was reported as lost: only a certificate with a new key is accepted.
     LostKey,
+    /// The other end speaks only versions that are older than ours.
+    ///
+    /// A release that doesn't know a number shows the text of the close, so older ones show how to upgrade.
+    TooOld,
 }
 
 /// Counts refusals by reason and traces at most [`TRACES_PER_SECOND_MAX`] a second, so that an attacker can't fill a
@@ -57,7 +61,7 @@ pub(crate) struct Refusals {
 
 impl Refusal {
     /// All reasons with their numbers and names.
-    const TABLE: [(Self, u32, &'static str); 16] = [
+    const TABLE: [(Self, u32, &'static str); 17] = [
         (Self::Handshake, 1, "handshake"),
         (Self::WrongRole, 2, "wrong role"),
         (Self::MalformedHello, 3, "malformed hello"),
@@ -74,6 +78,7 @@ impl Refusal {
         (Self::ProtocolViolation, 14, "protocol violation"),
         (Self::Superseded, 15, "superseded"),
         (Self::LostKey, 16, "the key was reported as lost"),
+        (Self::TooOld, 17, "release too old"),
     ];
 
     /// The number on the wire.
@@ -101,7 +106,12 @@ impl Refusal {
     }
 
     pub(crate) fn close(self, connection: &quinn::Connection) {
-        connection.close(VarInt::from_u32(self.code()), self.name().as_bytes());
+        let text = self.advice().map_or_else(|| self.to_string(), |advice| format!("{self}: {advice}"));
+        connection.close(VarInt::from_u32(self.code()), text.as_bytes());
+    }
+
+    fn advice(self) -> Option<&'static str> {
+        (self == Self::TooOld).then_some(UPGRADE_ADVICE)
     }
 
     /// Why a connection ended, if either end gave a reason.
@@ -183,7 +193,7 @@ impl Refusals {
             return;
         }
         if refusal.is_fault() {
-            tracing::warn!(%remote, reason = %refusal, ?detail, "refused_connection");
+            tracing::warn!(%remote, reason = %refusal, ?detail, advice = refusal.advice(), "refused_connection");
         } else {
             tracing::debug!(%remote, reason = %refusal, ?detail, "refused_connection");
         }
@@ -200,6 +210,9 @@ struct State {
     second: Instant,
     traced: u32,
 }
+
+/// What to do about members whose releases are too far apart for a rolling upgrade.
+pub(crate) const UPGRADE_ADVICE: &str = "stop all members, and upgrade them together";
 
 /// The number with which quinn closes a connection that is dropped.
 const DROPPED: VarInt = VarInt::from_u32(0);

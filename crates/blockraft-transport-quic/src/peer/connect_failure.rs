@@ -4,7 +4,7 @@ use blockraft_transport::{ConnectFailure, PeerAddress};
 use quinn::ConnectionError;
 
 use crate::peer::handshake::DialError;
-use crate::refusal::Refusal;
+use crate::refusal::{Refusal, UPGRADE_ADVICE};
 use crate::trust::{HandshakeFailure, Trust};
 
 /// The cause, or `None` if another connection took the dial's place.
@@ -12,6 +12,7 @@ pub(crate) fn describe(error: &DialError, address: &PeerAddress, trust: Trust) -
     use ConnectFailure::{NotAdmitted, Other};
     use DialError::{RefusedByPeer, RefusedByUs};
     let another_node = || Some(Other(format!("another node responds at {address}")));
+    let upgrade = |cause| Some(Other(format!("{cause}: {UPGRADE_ADVICE}")));
     let cause = match error {
         DialError::Lookup(_) | DialError::NoHost => "its name doesn't resolve",
         DialError::NotAdmitted => return Some(NotAdmitted),
@@ -37,7 +38,14 @@ pub(crate) fn describe(error: &DialError, address: &PeerAddress, trust: Trust) -
         RefusedByPeer(refusal) | RefusedByUs(refusal) => match (refusal, matches!(error, RefusedByPeer(_))) {
             (Refusal::Settled | Refusal::Replaced, _) => return None,
             (Refusal::Closing, _) => "it is stopping",
-            (Refusal::NoCommonVersion, _) => "its release has no protocol version in common with this node's",
+            // A release that is too old refuses our dial in this way, without telling its versions.
+            (Refusal::NoCommonVersion, _) => {
+                return Some(Other(format!(
+                    "it has no protocol version in common with this node; if it runs an older release, {UPGRADE_ADVICE}"
+                )));
+            }
+            (Refusal::TooOld, true) => return upgrade("this node's release is too old for it"),
+            (Refusal::TooOld, false) => return upgrade("its release is too old"),
             (Refusal::UnexpectedNode | Refusal::Ourselves, _) => return another_node(),
             (Refusal::LostKey, true) => "it reports this node's key as revoked",
             (Refusal::LostKey, false) => "its key was revoked",

@@ -134,6 +134,10 @@ impl Ourselves {
         if node == self.peer.node {
             return Err(Refusal::Ourselves);
         }
+        // No release speaks version 0, which an endpoint offers in order to have no peers.
+        if (1..*self.wire_versions.start()).contains(&hello.wire_version_max) {
+            return Err(Refusal::TooOld);
+        }
         if !hello.shares_version(&self.wire_versions) {
             return Err(Refusal::NoCommonVersion);
         }

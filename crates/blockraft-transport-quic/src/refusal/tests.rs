@@ -21,7 +21,7 @@ fn each_reason_has_a_number_of_its_own_and_is_found_by_it() {
         assert_eq!((refusal.code(), refusal.name()), (code, name));
         assert_eq!(Refusal::from_code(u64::from(code)), Some(refusal));
     }
-    let last = Refusal::LostKey;
+    let last = Refusal::TooOld;
     assert_eq!(Refusal::TABLE.len(), last as usize + 1, "a reason is missing in the table");
     assert_eq!(Refusal::from_code(0), None);
     assert_eq!(Refusal::from_code(u64::MAX), None);

@@ -19,7 +19,7 @@ use crate::policy::{IdentityPolicy, IdentityRefusal};
 use crate::refusal::Refusal;
 use crate::tests::harness::{CLUSTER, Cluster, Node, failure, limits, loopback, peer, soon, start, subject};
 use crate::tls;
-use crate::transport::{BindError, QuicTransport};
+use crate::transport::{BindError, QuicConfig, QuicTransport};
 
 /// An intruder's raw QUIC connection to `node`.
 async fn raw(
@@ -45,12 +45,16 @@ async fn raw_with(
 
 /// Sends bytes as a Hello on a connection of node 2, and returns the code of the close.
 async fn said(node: &Node, cluster: &Cluster, hello: &[u8]) -> Option<Refusal> {
+    Refusal::of(&close_after(node, cluster, hello).await)
+}
+
+async fn close_after(node: &Node, cluster: &Cluster, hello: &[u8]) -> quinn::ConnectionError {
     let credentials = cluster.credentials(peer(2, 1));
     let (_endpoint, connection) = raw(node, &credentials, tls::config::PEER_ALPN).await.unwrap();
     let (mut send, _receive) = connection.open_bi().await.unwrap();
     send.write_all(&(hello.len() as u16).to_be_bytes()).await.unwrap();
     send.write_all(hello).await.unwrap();
-    Refusal::of(&soon("a close", connection.closed()).await)
+    soon("a close", connection.closed()).await
 }
 
 /// Checks that honest nodes can still exchange frames after an attack.
@@ -361,6 +365,22 @@ async fn without_a_common_version_there_is_no_connection() {
     let hello = Hello::new(CLUSTER, peer(2, 1), Lane::Control, 1, &(2..=9)).encode();
     assert_eq!(said(&node, &cluster, &hello).await, Some(Refusal::NoCommonVersion));
     honest_traffic_flows(&node, &cluster).await;
+}
+
+/// Older releases don't know the number, and so show the error's text as the cause.
+#[tokio::test]
+async fn a_peer_with_only_older_versions_is_told_how_to_upgrade() {
+    let cluster = Cluster::new();
+    let node = start(QuicConfig { wire_versions: 14..=14, ..cluster.config(peer(1, 1)) });
+    let hello = |versions| Hello::new(CLUSTER, peer(2, 1), Lane::Control, 1, &versions).encode();
+    let close = close_after(&node, &cluster, &hello(1..=13)).await;
+    assert_eq!(
+        close.to_string(),
+        "closed by peer: release too old: stop all members, and upgrade them together (code 17)"
+    );
+    node.refuses(Refusal::TooOld).await;
+    // A rehearsal of a recovery offers version 0, and is no reason to stop the members.
+    assert_eq!(said(&node, &cluster, &hello(0..=0)).await, Some(Refusal::NoCommonVersion));
 }
 
 #[derive(Debug)]

@@ -28,7 +28,7 @@ async fn a_wrong_peer_is_described_until_the_right_one_connects() {
     let newer = start(QuicConfig { wire_versions: 9..=9, ..cluster.config(peer(2, 1)) });
     for (wrong, cause) in [
         (&foreign, "it has another cluster's secret or CA".to_owned()),
-        (&newer, "its release has no protocol version in common with this node's".to_owned()),
+        (&newer, "this node's release is too old for it: stop all members, and upgrade them together".to_owned()),
         (&empty, ConnectFailure::NotAdmitted.to_string()),
         (&three, format!("another node responds at {}", three.address())),
     ] {
@@ -38,6 +38,24 @@ async fn a_wrong_peer_is_described_until_the_right_one_connects() {
     two.dial(&one, 1);
     one.expect(Incoming::Connected(peer(2, 1))).await;
     assert_eq!(one.transport.connect_failure(NodeId(2)), None);
+}
+
+/// Release 0.5.0 offers the versions up to 13, and 0.7.0 those up to 14.
+#[tokio::test]
+async fn only_a_peer_without_the_current_version_gets_advice_to_upgrade() {
+    let cluster = Cluster::new();
+    let offering = |id, wire_versions| start(QuicConfig { wire_versions, ..cluster.config(peer(id, 1)) });
+    let (current, too_old) = (offering(1, 14..=14), offering(2, 1..=13));
+    current.dial(&too_old, 2);
+    let cause = failure(&current, 2).await;
+    assert!(cause.ends_with("if it runs an older release, stop all members, and upgrade them together"), "{cause}");
+
+    let (dialled, dialling) = (offering(3, 1..=14), offering(4, 1..=14));
+    current.dial(&dialled, 3);
+    current.expect(Incoming::Connected(peer(3, 1))).await;
+    dialling.dial(&current, 1);
+    current.expect(Incoming::Connected(peer(4, 1))).await;
+    assert_eq!([3, 4].map(|id| current.transport.wire_version(NodeId(id))), [14, 14]);
 }
 
 #[tokio::test]
