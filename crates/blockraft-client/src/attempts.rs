@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use blockraft_types::NodeId;
-use blockraft_wire::client::{GiveUpReason, Refusal, RetryLaterReason};
+use blockraft_wire::client::{Refusal, RetryLaterReason};
 use rand::RngExt;
 use tokio::time::{Instant, sleep_until};
 
@@ -112,12 +112,6 @@ impl Attempts {
     /// Whether a member has answered that the outcome is unknown, as for a batch of which only a part was carried out.
     pub(crate) const fn was_told_unknown(&self) -> bool {
         self.was_told_unknown
-    }
-
-    /// Whether a member has refused the operation as a node of an earlier release does.
-    pub(crate) fn met_old_node(&self) -> bool {
-        let too_old = Refusal::GiveUp { reason: GiveUpReason::Malformed };
-        self.troubles.values().any(|trouble| matches!(trouble, Trouble::Refused(refusal) if *refusal == too_old))
     }
 
     /// Waits a little, longer with every call.

@@ -2,18 +2,19 @@
 
 use core::time::Duration;
 
+use blockraft_frames::EncodeError;
+use blockraft_frames::frame::Frame;
 use blockraft_types::{NodeId, Position};
-use blockraft_wire::EncodeError;
 use blockraft_wire::client::{BucketAnswer, BucketOperation, BucketStatus, GiveUpReason, Refusal, Response};
-use blockraft_wire::frame::Frame;
 use bytes::Bytes;
 use thiserror::Error;
 
 use crate::attempts::Attempts;
 use crate::client::Client;
-use crate::pool::{Answered, AskError, RequestKind, TOO_OLD};
+use crate::old_node::UPGRADE_NODE;
+use crate::pool::{Answered, AskError, RequestKind};
 use crate::question::{Question, Reply};
-use crate::unavailable::{MemberTrouble, Trouble, Unavailable};
+use crate::unavailable::{Trouble, Unavailable};
 
 /// Why a request about the bucket failed. Every request may be repeated.
 #[derive(Clone, Debug, Error)]
@@ -30,10 +31,10 @@ pub enum BucketError {
         /// Why the member told no outcome.
         cause: String,
     },
-    /// No member that answers knows buckets.
-    #[error("node {node} runs an older release, which has no buckets or lacks this request; upgrade all members first")]
+    /// The node's release doesn't know the request.
+    #[error("node {node} {UPGRADE_NODE}")]
     OldRelease {
-        /// One such member.
+        /// The member asked.
         node: NodeId,
     },
     /// The cluster refuses the request for good.
@@ -98,14 +99,7 @@ impl Client {
 
 fn failure(error: AskError) -> BucketError {
     match error {
-        AskError::Unavailable(unavailable) => {
-            let is_old = |member: &MemberTrouble| matches!(member.trouble, Trouble::Refused(TOO_OLD));
-            let (old, members): (Vec<_>, _) = unavailable.members.iter().cloned().partition(is_old);
-            match old.first().filter(|_| Unavailable { members }.is_unreachable()) {
-                Some(old) => BucketError::OldRelease { node: old.node },
-                None => BucketError::Unavailable(unavailable),
-            }
-        }
+        AskError::Unavailable(unavailable) => BucketError::Unavailable(unavailable),
         AskError::Unknown { node } => BucketError::Unknown { node, cause: "no answer came back".to_owned() },
         AskError::Refused { node, reason: GiveUpReason::Malformed } => BucketError::OldRelease { node },
         AskError::Refused { node, reason } => BucketError::Refused { node, reason },
@@ -134,10 +128,6 @@ impl Question for BucketOperation {
 
     /// The answer has no position.
     fn is_status(&self) -> bool {
-        true
-    }
-
-    fn is_recent(&self) -> bool {
         true
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use blockraft_health::{Names, Observation, StopVerdict, Verdict, can_stop_named, committed};
+use blockraft_health::{Names, StopVerdict, Verdict, can_stop_named, committed};
 use blockraft_types::{LogIndex, NodeId};
 use tokio::time::{Instant, sleep};
 
@@ -16,8 +16,6 @@ use crate::reports::reports;
 pub struct CanStop {
     /// The verdict.
     pub verdict: StopVerdict,
-    /// Other members that were judged by their logs alone, since their release reports neither disk nor copies.
-    pub older: Vec<NodeId>,
     /// The cluster's health according to the same reports.
     #[doc(hidden)]
     pub health: Verdict,
@@ -51,11 +49,7 @@ impl Client {
             }
         };
 
-        let is_older =
-            |it: &&Observation| it.incomplete.is_none() && it.report.as_ref().is_ok_and(|it| it.health.is_none());
-        let older = seen.members.iter().filter(is_older).map(|other| other.node);
-        let health = Verdict::of(&seen).with_names(names.clone());
-        CanStop { verdict, older: older.filter(|other| *other != node).collect(), health }
+        CanStop { verdict, health: Verdict::of(&seen).with_names(names.clone()) }
     }
 }
 

@@ -7,8 +7,7 @@ use blockraft_blocks::stand_in::StandIn;
 use blockraft_wire::client::graph::{self, PinId, PinProgress};
 use blockraft_wire::client::{GraphAnswer, GraphOperation};
 
-use crate::client::Client;
-use crate::named_pins::NamedPin;
+use crate::pin_list::NamedPin;
 use crate::pin_set::PinSet;
 use crate::pins::GraphError;
 use crate::pool::Answered;
@@ -34,18 +33,6 @@ pub struct CoveringPin {
     pub meta: BTreeMap<String, String>,
     /// How far the pin has come; `None` for a pin that was set at once.
     pub progress: Option<PinProgress>,
-}
-
-impl Client {
-    /// Lists the pins that cover a block, without a walk through any graph. An identity CID has only its own pins.
-    ///
-    /// # Errors
-    ///
-    /// [`GraphError`].
-    #[deprecated(since = "0.2.0", note = "use `pin_set().covering`")]
-    pub async fn pinned_via(&self, block: &Cid, after: Option<PinId>) -> Result<CoverPage, GraphError> {
-        self.pin_set().covering(block, after).await
-    }
 }
 
 impl PinSet {

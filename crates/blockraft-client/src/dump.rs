@@ -1,9 +1,9 @@
 //! The requests of a backup.
 
+use blockraft_frames::EncodeError;
+use blockraft_frames::frame::Frame;
 use blockraft_types::{NodeId, Position};
-use blockraft_wire::EncodeError;
 use blockraft_wire::client::{DUMP_BYTES_MAX, DumpAnswer, DumpOperation, Response};
-use blockraft_wire::frame::Frame;
 use bytes::Bytes;
 
 use crate::client::Client;
@@ -68,9 +68,5 @@ impl Question for DumpOperation {
 
     fn is_status(&self) -> bool {
         false
-    }
-
-    fn is_recent(&self) -> bool {
-        true
     }
 }

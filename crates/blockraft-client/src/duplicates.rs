@@ -10,30 +10,16 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 #[derive(Debug, Default)]
 pub(crate) struct Duplicates {
     are_likely: AtomicBool,
-    /// How many puts still skip the question because the last question saved nothing. A node of the first release
-    /// never confirms a name.
+    /// How many puts still skip the question because the last question saved nothing.
     unasked: AtomicU32,
     /// How many large puts still skip the question while duplicates are unlikely.
     large_unasked: AtomicU32,
-    /// Whether a node ever found all blocks of a question.
-    was_found: AtomicBool,
 }
 
 impl Duplicates {
     /// Records how many blocks of a put were present.
     pub(crate) fn saw(&self, present: usize, blocks: usize) {
         self.are_likely.store(blocks < 2 * present, Ordering::Relaxed);
-    }
-
-    /// Records a question whose blocks were all found.
-    pub(crate) fn found(&self) {
-        self.was_found.store(true, Ordering::Relaxed);
-    }
-
-    /// Whether the nodes are known to understand a name without bytes. Nodes of the first release refuse the name as a
-    /// hash mismatch.
-    pub(crate) fn are_understood(&self) -> bool {
-        self.was_found.load(Ordering::Relaxed)
     }
 
     /// Records a question that saved nothing.

@@ -33,7 +33,7 @@ impl Client {
     ///
     /// [`GraphError`].
     pub async fn open_import(&self) -> Result<Import, GraphError> {
-        match self.change_or(GraphChange::OpenImport, GraphOperation::OpenImport).await? {
+        match self.change(GraphChange::OpenImport).await? {
             Answered { answer: GraphAnswer::ImportOpened { import: id }, .. } => {
                 let keeper = tokio::spawn(keep(self.clone(), id)).abort_handle();
                 Ok(Import { client: self.clone(), id, keeper })
@@ -61,7 +61,7 @@ impl Client {
     ///
     /// [`GraphError`]; [`ImportExpired`](GraphError::ImportExpired) if the import isn't open.
     pub async fn end_import(&self, import: ImportId) -> Result<(), GraphError> {
-        match self.change_or(GraphChange::EndImport(import), GraphOperation::EndImport { import }).await? {
+        match self.change(GraphChange::EndImport(import)).await? {
             Answered { answer: GraphAnswer::ImportFound, .. } => Ok(()),
             Answered { answer: GraphAnswer::ImportExpired, .. } => Err(GraphError::ImportExpired),
             Answered { node, .. } => Err(GraphError::Unexpected { node }),
@@ -102,10 +102,8 @@ impl Import {
             let reason = format!("the identity CID {target} has no recursive pin, so the reference wasn't changed");
             return Err(GraphError::Impossible { reason });
         }
-        let operation = GraphOperation::Publish { import: self.id, change: change.clone() };
         let answered = loop {
-            let answered =
-                self.client.change_or(GraphChange::Publish(self.id, change.clone()), operation.clone()).await?;
+            let answered = self.client.change(GraphChange::Publish(self.id, change.clone())).await?;
             if answered.answer != GraphAnswer::PinGoesOn {
                 break answered;
             }

@@ -12,6 +12,7 @@ use thiserror::Error;
 use tokio::time::timeout;
 
 use crate::client::Client;
+use crate::old_node::UPGRADE_NODE;
 use crate::unavailable::Trouble;
 
 /// Why a node told nothing about its disk.
@@ -22,7 +23,7 @@ pub enum InspectError {
     #[error("the client knows no such member")]
     UnknownNode,
     /// The node's release doesn't know the request.
-    #[error("the node runs an older release; upgrade the node first")]
+    #[error("the node {UPGRADE_NODE}")]
     OldRelease,
     /// The request is for the administrator alone.
     #[error("only the client `admin` may ask this")]
@@ -86,7 +87,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`InspectError`]; `OldRelease` if any member is too old.
+    /// [`InspectError`].
     pub async fn begin_catalog_audit(&self, node: NodeId, scope: AuditScope) -> Result<CatalogAudit, InspectError> {
         audit_in(self.inspect(node, Inspection::Audit(Some(scope)), self.pool.options.request_time_max).await?)
     }
@@ -100,14 +101,13 @@ impl Client {
         audit_in(self.inspect(node, Inspection::Audit(None), self.pool.options.connect_time_max).await?)
     }
 
-    /// Whether programs on the machine of a member that is up need no HTTP token. A member of an older release can't
-    /// tell, and counts as such a member.
+    /// Whether programs on the machine of a member that is up need no HTTP token.
     #[doc(hidden)]
     pub async fn may_trust_loopback(&self) -> bool {
         for (member, _) in self.status_all().await.into_iter().filter(|(_, status)| status.is_ok()) {
             let answer =
                 self.inspect(member.node, Inspection::TrustsLoopback, self.pool.options.connect_time_max).await;
-            if matches!(answer, Ok(InspectionAnswer::TrustsLoopback(true)) | Err(InspectError::OldRelease)) {
+            if matches!(answer, Ok(InspectionAnswer::TrustsLoopback(true))) {
                 return true;
             }
         }

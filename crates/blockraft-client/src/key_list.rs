@@ -15,11 +15,9 @@ pub struct KeyList {
     pub keys: Vec<ClusterKey>,
     /// The members that have listed their keys.
     pub asked: Vec<NodeId>,
-    /// The other members: away, too old, or without a swarm.
+    /// The other members: down, or without a swarm.
     pub unasked: BTreeMap<NodeId, SwarmError>,
     pub(crate) voters: Vec<NodeId>,
-    /// Whether all responding members are newer than release 0.5.0, and so commit each key change to the log.
-    pub(crate) is_replicated: bool,
 }
 
 /// A key, and the members that hold it.
@@ -68,14 +66,14 @@ impl KeyList {
             let lacking = asked.iter().copied().filter(|node| is_shared && !has(node)).collect();
             ClusterKey { name, id, reference, holders, lacking }
         });
-        Self { keys: keys.collect(), asked, unasked, voters: Vec::new(), is_replicated: false }
+        Self { keys: keys.collect(), asked, unasked, voters: Vec::new() }
     }
 
-    /// Whether a key is replicated, and `holders` are a majority of the voters that may have a swarm.
+    /// Whether `holders` are a majority of the voters that may have a swarm.
     pub(crate) fn is_durable_at(&self, holders: &[NodeId]) -> bool {
         let is_off = |node| matches!(self.unasked.get(node), Some(SwarmError::Failed { fault: SwarmFault::Off, .. }));
         let voters = self.voters.iter().filter(|node| !is_off(*node));
-        self.is_replicated && voters.clone().count() < 2 * voters.filter(|node| holders.contains(node)).count()
+        voters.clone().count() < 2 * voters.filter(|node| holders.contains(node)).count()
     }
 
     /// The names of the keys that belong on all members, each once.

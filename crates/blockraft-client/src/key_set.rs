@@ -1,5 +1,5 @@
-//! The IPNS keys of a cluster. Members replicate keys, but not up to release 0.5.0, so the client also sends each
-//! change to each member.
+//! The IPNS keys of a cluster. Members replicate keys in the background. The client also sends each change to each
+//! member, so that it can tell where the change has taken effect.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -45,7 +45,7 @@ pub struct KeyChange {
     pub id: String,
     /// The members that have stored, or removed, the key.
     pub changed: Vec<NodeId>,
-    /// The members where the change is still to be made. Members newer than release 0.5.0 make it by themselves.
+    /// The members where the change is still to be made. They make it by themselves.
     pub left: BTreeMap<NodeId, SwarmError>,
     /// Whether the change is committed, and a stored key is on a majority of the voters that may have a swarm.
     #[doc(hidden)]
@@ -134,9 +134,6 @@ impl Client {
             };
             match set.export_from(&key.holders, name).await {
                 Ok(private) => keys.push((name.clone(), holder, private)),
-                Err(SwarmError::Failed { fault: SwarmFault::Invalid, .. }) if name == SELF_KEY => {
-                    missing.push(format!("the peer key of node {holder}, whose release can't export it: upgrade it"));
-                }
                 Err(error) => missing.push(format!("the key {name:?} of node {holder} ({error})")),
             }
         }
@@ -151,8 +148,6 @@ impl Client {
             group.iter().flat_map(|group| &group.members).map(|member| (member.node, member.kind)).collect();
         let is_voter = |node: &NodeId| matches!(kinds.get(node), Some(MemberKind::Voter | MemberKind::Leaving));
         let voters = kinds.keys().copied().filter(is_voter).collect();
-        let mut releases = statuses.iter().filter_map(|(_, status)| Some(&status.as_ref().ok()?.release));
-        let is_replicated = !releases.any(|release| UNREPLICATED.iter().any(|old| release.starts_with(old)));
         let mut members: BTreeMap<NodeId, Option<StatusError>> = kinds.keys().map(|node| (*node, None)).collect();
         members.extend(statuses.into_iter().map(|(member, status)| (member.node, status.err())));
         if let Some(new) = new_member {
@@ -167,7 +162,7 @@ impl Client {
                 (node, self.keys_of(node).await)
             });
         }
-        KeyList { voters, is_replicated, ..KeyList::of(join_all(requests).await.into_iter().collect()) }
+        KeyList { voters, ..KeyList::of(join_all(requests).await.into_iter().collect()) }
     }
 
     /// The keys under which a reference is published. One member with a swarm answers, so a member that is down causes no
@@ -351,7 +346,7 @@ impl KeySet {
         match members.iter().find_map(|node| change.left.get(node)) {
             Some(error) if change.changed.is_empty() => Err(error.clone()),
             // A member confirms a removal or a new name only after its record is committed.
-            _ => Ok(KeyChange { is_durable: self.list.is_replicated, ..change }),
+            _ => Ok(KeyChange { is_durable: true, ..change }),
         }
     }
 
@@ -452,7 +447,7 @@ impl KeySet {
 }
 
 const fn has_no_swarm(error: &SwarmError) -> bool {
-    matches!(error, SwarmError::Failed { fault: SwarmFault::Off, .. } | SwarmError::Cluster(GraphError::TooOld { .. }))
+    matches!(error, SwarmError::Failed { fault: SwarmFault::Off, .. })
 }
 
 /// The name, unless it is that of each member's own key.
@@ -460,9 +455,6 @@ fn shared(name: &str) -> Result<&str, SwarmError> {
     let reason = || format!("the key {SELF_KEY:?} is a member's peer id, and stays with that member");
     if name == SELF_KEY { Err(SwarmError::Invalid { reason: reason() }) } else { Ok(name) }
 }
-
-/// The releases whose members change only their own key files.
-const UNREPLICATED: [&str; 5] = ["0.1.", "0.2.", "0.3.", "0.4.", "0.5."];
 
 /// Far more pages than the keys of a node fill.
 const PAGES_MAX: usize = 1_000;

@@ -9,6 +9,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::client::Client;
 use crate::inspection::InspectError;
+use crate::old_node::UPGRADE_NODE;
 use crate::status::furthest;
 use crate::unavailable::Trouble;
 
@@ -23,7 +24,7 @@ pub enum TransferError {
     #[error("only the client `admin` may transfer leadership")]
     Forbidden,
     /// The leader's release has no such request.
-    #[error("the leader, node {leader}, runs a release that can't transfer leadership on request")]
+    #[error("the leader, node {leader}, {UPGRADE_NODE}")]
     OldRelease {
         /// The leader.
         leader: NodeId,
@@ -61,9 +62,6 @@ impl Client {
                     | Err(InspectError::UnknownNode | InspectError::Unavailable(Trouble::Refused(_))) => {}
                     Ok(InspectionAnswer::Leadership(result)) => return result.map_err(TransferError::Refused),
                     Err(InspectError::Forbidden) => return Err(TransferError::Forbidden),
-                    Err(InspectError::OldRelease) if to == Some(leader) => {
-                        return Ok(LeaderTransfer::AlreadySo(leader));
-                    }
                     Err(InspectError::OldRelease) => return Err(TransferError::OldRelease { leader }),
                     // Without a target, a retry could move leadership a second time.
                     Ok(_) | Err(InspectError::Unavailable(_) | InspectError::Failed { .. }) => {

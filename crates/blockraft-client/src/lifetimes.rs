@@ -30,7 +30,7 @@ impl PinSet {
     ///
     /// # Errors
     ///
-    /// [`GraphError`]. All members must run release 0.4.0.
+    /// [`GraphError`].
     pub async fn edit(&self, root: &Cid, options: &PinOptions, edit: &PinEdit) -> Result<bool, GraphError> {
         check(&options.name)?;
         let meta = edit.meta.as_deref().unwrap_or_default();
@@ -76,11 +76,9 @@ impl Client {
     /// [`GraphError`].
     pub async fn kept_versions(&self, name: &str) -> Result<KeptVersions, GraphError> {
         check(name)?;
-        match self.ask_graph(GraphOperation::KeptVersions(name.to_owned())).await {
-            Ok(Answered { answer: GraphAnswer::KeptVersions(kept), .. }) => Ok(kept),
-            Ok(Answered { node, .. }) => Err(GraphError::Unexpected { node }),
-            Err(GraphError::TooOld { .. }) => Ok(KeptVersions::default()),
-            Err(error) => Err(error),
+        match self.ask_graph(GraphOperation::KeptVersions(name.to_owned())).await? {
+            Answered { answer: GraphAnswer::KeptVersions(kept), .. } => Ok(kept),
+            Answered { node, .. } => Err(GraphError::Unexpected { node }),
         }
     }
 }

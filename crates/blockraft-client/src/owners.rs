@@ -1,4 +1,4 @@
-//! The owners of pins. All members need release 0.3.0, and changes of owners need the client `admin`.
+//! The owners of pins. Changes of owners need the client `admin`.
 
 use blockraft_blocks::Cid;
 use blockraft_types::NodeId;
@@ -62,7 +62,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`GraphError`]; [`GraphError::TooOld`] if the node runs release 0.4.0 or earlier.
+    /// [`GraphError`].
     pub async fn owner_garbage(&self, page: &[ListedOwner]) -> Result<Vec<u64>, GraphError> {
         let mut all = Vec::new();
         for owners in page.chunks(OWNERS_MAX) {
@@ -90,16 +90,9 @@ impl PinSet {
         if let UnpinNames::Only(name) = &options.names {
             check(name)?;
         }
-        match self.client.change(GraphChange::RemovePinsOf(root.clone(), options.clone(), owner.clone())).await {
-            Ok(Answered { answer: GraphAnswer::OwnPinsRemoved(removal), .. }) => Ok(removal),
-            Ok(Answered { answer, node }) => Err(refusal(answer, node)),
-            // Such a cluster has no owners.
-            Err(GraphError::TooOld { .. } | GraphError::MemberTooOld { .. }) if owner.is_none() => {
-                let mut removal = OwnRemoval::default();
-                removal.widest = Box::pin(self.remove_any(root, options)).await?;
-                Ok(removal)
-            }
-            Err(error) => Err(error),
+        match self.client.change(GraphChange::RemovePinsOf(root.clone(), options.clone(), owner.clone())).await? {
+            Answered { answer: GraphAnswer::OwnPinsRemoved(removal), .. } => Ok(removal),
+            Answered { answer, node } => Err(refusal(answer, node)),
         }
     }
 }

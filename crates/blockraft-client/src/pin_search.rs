@@ -11,7 +11,7 @@ impl PinSet {
     /// A page of pins with their owners, sizes, times and states, as of now.
     ///
     /// # Errors
-    /// See [`GraphError`]. Nodes before release 0.3.0 don't know the request.
+    /// See [`GraphError`].
     pub async fn search(&self, search: &PinSearch) -> Result<PinRows, GraphError> {
         check(&search.text)?;
         match self.client.ask_graph(GraphOperation::SearchPins(search.clone(), self.terms.owner.clone())).await? {

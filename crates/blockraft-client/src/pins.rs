@@ -1,21 +1,18 @@
-//! Pinning graphs, listing pins, and collecting unpinned blocks.
-
-use std::collections::VecDeque;
+//! Garbage collection, and what all requests about pins, imports and references share.
 
 use blockraft_blocks::stand_in::StandIn;
-use blockraft_blocks::{Cid, CidTarget, Multihash};
+use blockraft_blocks::{Cid, Multihash};
 use blockraft_types::NodeId;
 pub use blockraft_wire::client::PinOutcome;
-use blockraft_wire::client::graph::{CollectPurpose, Pin, PinExtent, Survey, Sweep, Vertex};
+use blockraft_wire::client::graph::{CollectPurpose, Survey, Sweep, Vertex};
 use blockraft_wire::client::reference::NAME_BYTES_MAX;
-use blockraft_wire::client::{
-    Consistency, GiveUpReason, GraphAnswer, GraphChange, GraphOperation, PinOptions, UnpinExtents, UnpinOptions,
-};
+use blockraft_wire::client::{Consistency, GiveUpReason, GraphAnswer, GraphChange, GraphOperation};
 use futures::future::BoxFuture;
 use thiserror::Error;
 
 use crate::client::Client;
 use crate::get::GetError;
+use crate::old_node::UPGRADE_NODE;
 use crate::pool::{Answered, AskError, RequestKind};
 use crate::unavailable::Unavailable;
 
@@ -83,7 +80,7 @@ pub enum GraphError {
         node: NodeId,
     },
     /// The node runs a release without these requests.
-    #[error("node {node} runs a release that doesn't support the request: upgrade the node")]
+    #[error("node {node} {UPGRADE_NODE}")]
     TooOld {
         /// The member asked.
         node: NodeId,
@@ -105,36 +102,6 @@ pub enum GraphError {
 }
 
 impl Client {
-    /// Pins `root`, or all blocks below it, and waits until the pin is set.
-    ///
-    /// Pinned blocks can't be deleted or collected. For identity CIDs, see [`PinSet::add`](crate::PinSet::add).
-    ///
-    /// # Errors
-    ///
-    /// [`GraphError`].
-    #[deprecated(since = "0.2.0", note = "use `pin_set().add`")]
-    pub async fn pin(&self, root: &Cid, extent: PinExtent) -> Result<PinOutcome, GraphError> {
-        self.pin_set().add(root, &PinOptions::new(extent)).await
-    }
-
-    /// Removes the pin without a name; the answer tells whether the pin existed.
-    ///
-    /// # Errors
-    ///
-    /// [`GraphError`].
-    #[deprecated(since = "0.2.0", note = "use `pin_set().remove`")]
-    pub async fn unpin(&self, root: &Cid, extent: PinExtent) -> Result<bool, GraphError> {
-        Ok(self.pin_set().remove(root, &UnpinOptions::new(UnpinExtents::Only(extent)).named("")).await?.is_some())
-    }
-
-    /// All complete pins without a name, in the order of their roots' multihashes. [`named_pins`](Self::named_pins) lists
-    /// the others.
-    #[must_use]
-    #[deprecated(since = "0.2.0", note = "use `pin_set().list`")]
-    pub fn pins(&self) -> Pins {
-        Pins { client: self.clone(), found: VecDeque::new(), next: Next::Page { after: None } }
-    }
-
     /// Collects unpinned blocks, or counts them, on a page of the listing behind `after`.
     ///
     /// **All blocks without a pin go**, also a block put a moment ago, but for blocks that an open
@@ -158,25 +125,17 @@ impl Client {
 
     /// Removes a page of blocks like [`collect`](Self::collect), and also counts the unpinned blocks that stay.
     ///
-    /// A node of an earlier release counts none as spared.
-    ///
     /// # Errors
     ///
     /// [`GraphError`].
     pub async fn sweep(&self, after: Option<Multihash>) -> Result<Sweep, GraphError> {
-        match self.ask_graph(GraphOperation::Sweep { after }).await {
+        match self.ask_graph(GraphOperation::Sweep { after }).await? {
             // A listing that doesn't advance would never end.
-            Ok(Answered { answer: GraphAnswer::Swept(sweep), .. }) if sweep.next.is_none() || after < sweep.next => {
+            Answered { answer: GraphAnswer::Swept(sweep), .. } if sweep.next.is_none() || after < sweep.next => {
                 Ok(sweep)
             }
-            Ok(Answered { answer: GraphAnswer::HeldByImport, .. }) => Err(GraphError::HeldByImport),
-            Ok(Answered { node, .. }) => Err(GraphError::Unexpected { node }),
-            Err(GraphError::TooOld { .. }) => {
-                let (page, mut sweep) = (self.collect(after, CollectPurpose::Remove).await?, Sweep::default());
-                (sweep.blocks, sweep.bytes, sweep.next) = (page.blocks, page.bytes, page.next);
-                Ok(sweep)
-            }
-            Err(error) => Err(error),
+            Answered { answer: GraphAnswer::HeldByImport, .. } => Err(GraphError::HeldByImport),
+            Answered { node, .. } => Err(GraphError::Unexpected { node }),
         }
     }
 
@@ -217,13 +176,9 @@ impl Client {
         Box::pin(async move {
             let effect = match &operation {
                 // A repetition that is carried out late would undo what came in between.
-                GraphOperation::Unpin { .. }
-                | GraphOperation::EndImport { .. }
-                | GraphOperation::ChangeReference(_)
-                | GraphOperation::Publish { .. }
-                | GraphOperation::Sweep { .. }
-                | GraphOperation::UnpinNamed { .. }
-                | GraphOperation::Collect { purpose: CollectPurpose::Remove, .. } => RequestKind::Write,
+                GraphOperation::Sweep { .. } | GraphOperation::Collect { purpose: CollectPurpose::Remove, .. } => {
+                    RequestKind::Write
+                }
                 GraphOperation::Pins { .. }
                 | GraphOperation::NamedPins { .. }
                 | GraphOperation::SearchPins(..)
@@ -247,32 +202,11 @@ impl Client {
         let operation = |turn| GraphOperation::InSession { turn, change: Box::new(change.clone()) };
         let mut attempts = self.pool.attempts();
         let answered = answer(Box::pin(self.pool.write(&[], operation, &mut attempts)).await);
-        // After a lost answer, the change may still be carried out. Only some changes bear a second request then.
-        let is_repeatable =
-            matches!(change, GraphChange::OpenImport | GraphChange::EndImport(_) | GraphChange::AddPin(..));
         match (answered, attempts.unknown()) {
-            (Err(GraphError::MemberTooOld { .. }), Some(node)) if !is_repeatable => Err(GraphError::Unknown { node }),
-            (Err(GraphError::Unknown { node }), _) if is_repeatable && attempts.met_old_node() => {
-                Err(GraphError::TooOld { node })
-            }
+            // After a lost response, the change may still be carried out.
+            (Err(GraphError::MemberTooOld { .. }), Some(node)) => Err(GraphError::Unknown { node }),
             (answered, _) => answered,
         }
-    }
-
-    /// Like [`change`](Self::change). A cluster with a member of an earlier release gets the request `earlier`.
-    pub(crate) fn change_or(
-        &self,
-        change: GraphChange,
-        earlier: GraphOperation,
-    ) -> BoxFuture<'_, Result<Answered<GraphAnswer>, GraphError>> {
-        Box::pin(async move {
-            match self.change(change).await {
-                Err(GraphError::TooOld { .. } | GraphError::MemberTooOld { .. }) => {
-                    Box::pin(self.ask_graph(earlier)).await
-                }
-                answered => answered,
-            }
-        })
     }
 }
 
@@ -290,56 +224,6 @@ pub(crate) fn failure(error: AskError) -> GraphError {
         AskError::Refused { node, reason: GiveUpReason::Malformed } => GraphError::TooOld { node },
         AskError::Refused { node, reason } => GraphError::Refused { node, reason },
         AskError::TooLarge(_) => unreachable!("requests about graphs have few bytes"),
-    }
-}
-
-/// A listing of pins.
-#[derive(Debug)]
-pub struct Pins {
-    client: Client,
-    found: VecDeque<Pin>,
-    next: Next,
-}
-
-#[derive(Clone, Copy, Debug)]
-enum Next {
-    Page { after: Option<Multihash> },
-    End,
-}
-
-impl Pins {
-    /// The next pin; `None` at the end.
-    ///
-    /// # Errors
-    ///
-    /// [`GraphError`]; a further call goes on where the error occurred.
-    pub async fn next(&mut self) -> Result<Option<(Cid, PinExtent)>, GraphError> {
-        loop {
-            if let Some(pin) = self.found.front() {
-                let root = self.client.pinned_cid(pin.root).await?;
-                return Ok(self.found.pop_front().map(|pin| (root, pin.extent)));
-            }
-            let Next::Page { after } = self.next else { return Ok(None) };
-            let operation = GraphOperation::Pins { after };
-            match self.client.ask_graph(operation).await? {
-                Answered { answer: GraphAnswer::Pins { pins, next }, node } => {
-                    self.next = match next {
-                        None => Next::End,
-                        Some(next) if after.is_none_or(|after| after < next) => Next::Page { after: Some(next) },
-                        Some(_) => return Err(GraphError::Unexpected { node }),
-                    };
-                    self.found.extend(pins);
-                }
-                Answered { node, .. } => return Err(GraphError::Unexpected { node }),
-            }
-        }
-    }
-}
-
-pub(crate) fn vertex(cid: &Cid) -> Option<Vertex> {
-    match cid.target() {
-        CidTarget::Stored(multihash) => Some(Vertex { multihash: *multihash, codec: cid.codec() }),
-        CidTarget::Inline(_) => None,
     }
 }
 

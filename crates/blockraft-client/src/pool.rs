@@ -5,9 +5,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use blockraft_blocks::{Block, Multihash};
+use blockraft_frames::EncodeError;
 use blockraft_transport_quic::RequestError;
 use blockraft_types::{NodeId, Position};
-use blockraft_wire::EncodeError;
 use blockraft_wire::client::{
     Answer, GiveUpReason, NodeStatus, Operation, PutOutcome, Refusal, RetryElsewhereReason, RetryLaterReason,
 };
@@ -222,14 +222,8 @@ impl Pool {
                 let is_routed = leader.is_some();
                 let Some(slot) = leader.take().or_else(|| self.next(attempts)) else {
                     let unavailable = attempts.unavailable(&self.roster.slots());
-                    let members = &unavailable.members;
-                    if let Some(too_old) = members.first()
-                        && members.iter().all(|member| matches!(member.trouble, Trouble::Refused(TOO_OLD)))
-                    {
-                        return Err(AskError::Refused { node: too_old.node, reason: GiveUpReason::Malformed });
-                    }
                     if unavailable.is_unreachable()
-                        && members.iter().any(|member| matches!(member.trouble, Trouble::LostKey))
+                        && unavailable.members.iter().any(|member| matches!(member.trouble, Trouble::LostKey))
                     {
                         break;
                     }
@@ -269,9 +263,6 @@ impl Pool {
                         RequestKind::Write => return Err(AskError::Unknown { node }),
                     },
                     Err(AttemptError::Refused(reason)) => {
-                        if reason == GiveUpReason::Malformed {
-                            attempts.failed(node, Trouble::Refused(TOO_OLD));
-                        }
                         let refused = AskError::Refused { node, reason };
                         return Err(attempts.unknown().map_or(refused, |node| AskError::Unknown { node }));
                     }
@@ -377,9 +368,6 @@ impl Pool {
                 }
                 Ok(answer)
             }
-            Some(Reply::Refused(TOO_OLD)) if operation.is_recent() => {
-                Err(AttemptError::Elsewhere(Trouble::Refused(TOO_OLD)))
-            }
             Some(Reply::Refused(
                 refusal @ Refusal::RetryElsewhere { reason: RetryElsewhereReason::Unreadable, .. },
             )) => {
@@ -408,9 +396,6 @@ fn refused(refusal: Refusal) -> AttemptError {
         Refusal::GiveUp { reason } => AttemptError::Refused(reason),
     }
 }
-
-/// The refusal of a node whose release doesn't know the request.
-pub(crate) const TOO_OLD: Refusal = Refusal::GiveUp { reason: GiveUpReason::Malformed };
 
 pub(crate) const DISK_FULL: Refusal = Refusal::RetryLater { reason: RetryLaterReason::DiskFull };
 

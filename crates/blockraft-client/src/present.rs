@@ -31,14 +31,11 @@ impl Pool {
                 break;
             }
             match self.ask(&Operation::Put { blocks: names }, RequestKind::Read, &mut attempts).await {
-                Ok(_) => {
-                    self.duplicates.found();
-                    return asked;
-                }
+                Ok(_) => return asked,
                 // The blocks before the absent one are present, but as of an unknown position: the client asks again,
                 // without the absent block.
                 Err(AskError::Refused { reason: GiveUpReason::HashMismatch { number }, .. })
-                    if (number as usize) < asked.len() && (0 < number || self.duplicates.are_understood()) =>
+                    if (number as usize) < asked.len() =>
                 {
                     asked.remove(number as usize);
                 }

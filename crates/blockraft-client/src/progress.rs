@@ -59,7 +59,6 @@ async fn until_step(link: &dyn Link, blocks: &[UnverifiedBlock], deadline: Insta
     loop {
         sleep(QUESTION_INTERVAL).await;
         let Ok((header, body)) = link.request(head.clone(), tail.clone()).await else { continue };
-        // A node of an older release refuses the request.
         let Ok(progress) = PutProgress::decode_parts(header, body) else { return pending().await };
         let Some(delivered) = progress.delivered_bytes else {
             lowest = u64::MAX;

@@ -1,12 +1,12 @@
 //! Requests with the types of their answers.
 
+use blockraft_frames::EncodeError;
+use blockraft_frames::frame::Frame;
 use blockraft_types::Position;
-use blockraft_wire::EncodeError;
 use blockraft_wire::client::{
     Answer, GraphAnswer, GraphOperation, GraphRequest, GraphResponse, Operation, Refusal, Request, Response,
     UnverifiedBlock,
 };
-use blockraft_wire::frame::Frame;
 use bytes::Bytes;
 
 /// A request that a node answers with an `Answer`.
@@ -39,9 +39,6 @@ pub(crate) trait Question: Sync {
 
     /// Whether the client requests the answer in the background, too.
     fn is_status(&self) -> bool;
-
-    /// Whether nodes of an older release refuse the request as malformed. Another node may be newer.
-    fn is_recent(&self) -> bool;
 }
 
 /// A response of a node.
@@ -97,10 +94,6 @@ impl Question for Operation {
     fn is_status(&self) -> bool {
         matches!(self, Self::Status)
     }
-
-    fn is_recent(&self) -> bool {
-        false
-    }
 }
 
 impl Question for GraphOperation {
@@ -128,11 +121,6 @@ impl Question for GraphOperation {
 
     fn is_status(&self) -> bool {
         false
-    }
-
-    fn is_recent(&self) -> bool {
-        // These requests have an earlier form. The search for a newer node would last while any member is down.
-        !matches!(self, Self::InSession { .. } | Self::Sweep { .. })
     }
 }
 

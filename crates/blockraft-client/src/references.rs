@@ -22,7 +22,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`GraphError::TooOld`] or [`GraphError::MemberTooOld`] while a member runs an older release.
+    /// [`GraphError`].
     #[doc(hidden)]
     pub async fn require_denylists_version(&self) -> Result<(), GraphError> {
         match self.ask_graph(GraphOperation::RequireDenylistsVersion).await? {
@@ -83,10 +83,7 @@ impl Client {
     /// attempt.
     pub async fn change_reference(&self, change: ReferenceChange) -> Result<(), GraphError> {
         check(&change.name)?;
-        match self
-            .change_or(GraphChange::ChangeReference(change.clone()), GraphOperation::ChangeReference(change))
-            .await?
-        {
+        match self.change(GraphChange::ChangeReference(change)).await? {
             Answered { answer: GraphAnswer::ReferenceChanged, .. } => Ok(()),
             Answered { answer: GraphAnswer::ReferenceDiffers, .. } => Err(GraphError::ReferenceDiffers),
             Answered { answer: GraphAnswer::PinRefused { reason }, .. } => Err(GraphError::Impossible { reason }),

@@ -6,13 +6,12 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use blockraft_health::{ClockOffset, NoReport, Observation, Observations};
 use blockraft_types::{NodeId, Role};
-use blockraft_wire::client::{BucketPhase, Consistency, GroupStatus, MemberReport, NodeStatus};
+use blockraft_wire::client::{Consistency, GroupStatus, MemberReport, NodeStatus};
 use futures::future::join_all;
 use tokio::time::timeout;
 
 use crate::client::Client;
 use crate::config::Member;
-use crate::inspection::InspectError;
 use crate::status::StatusError;
 use crate::unavailable::Trouble;
 
@@ -43,22 +42,16 @@ pub async fn observe(client: &Client, nodes: &[Asked]) -> Observations {
 
 async fn report_of(client: &Client, node: NodeId, status: &NodeStatus) -> Observation {
     let now = || UNIX_EPOCH.elapsed().unwrap_or_default();
-    let (sent, mut report) = (now(), MemberReport::new(status.clone()));
-    let failure = match client.report_of(node).await {
+    let sent = now();
+    match client.report_of(node).await {
         Ok(report) => {
-            return Observation { clock: ClockOffset::of(&report, sent, now()), ..Observation::new(node, Ok(report)) };
+            Observation { clock: ClockOffset::of(&report, sent, now()), ..Observation::new(node, Ok(report)) }
         }
-        Err(InspectError::OldRelease) => {
-            let (health, bucket, audit) =
-                tokio::join!(client.health_of(node), client.bucket_status_of(node), client.catalog_audit_of(node));
-            report.health = health.as_ref().ok().copied();
-            report.bucket = bucket.ok().filter(|bucket| bucket.phase != BucketPhase::None);
-            report.audit = audit.ok();
-            health.err().filter(|error| !matches!(error, InspectError::OldRelease))
+        Err(error) => {
+            let report = MemberReport::new(status.clone());
+            Observation { incomplete: Some(error.to_string()), ..Observation::new(node, Ok(report)) }
         }
-        Err(error) => Some(error),
-    };
-    Observation { incomplete: failure.map(|error| error.to_string()), ..Observation::new(node, Ok(report)) }
+    }
 }
 
 fn why_silent(error: &StatusError) -> NoReport {

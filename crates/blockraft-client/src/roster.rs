@@ -64,8 +64,7 @@ impl Roster {
         let kept = learnt.iter().filter(|slot| names(slot.member.node));
         let mut slots: Vec<Arc<Slot>> = configured.iter().chain(kept).map(Arc::clone).collect();
         for member in &group.members {
-            // A member without an address can't be asked, and an address known before stays. Nodes of commit 868a06d
-            // report 0.0.0.0 for a member with a host name.
+            // A member without a usable address can't be asked, and an address known before stays.
             let told = member.address.filter(|address| !address.ip().is_unspecified());
             let Some(address) = told.map(PeerAddress::from) else { continue };
             if let Some(slot) = slots.iter().find(|slot| slot.member.node == member.node) {

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use blockraft_frames::EncodeError;
+use blockraft_frames::frame::Frame;
 use blockraft_types::{NodeId, Position};
-use blockraft_wire::EncodeError;
 use blockraft_wire::client::swarm::{FetchStatus, SwarmAnswer, SwarmFault, SwarmOperation};
 use blockraft_wire::client::{GiveUpReason, Response};
-use blockraft_wire::frame::Frame;
 use bytes::Bytes;
 use thiserror::Error;
 use tokio::time::Instant;
@@ -15,7 +15,7 @@ use tokio::time::Instant;
 use crate::attempts::Attempts;
 use crate::client::Client;
 use crate::pins::{GraphError, failure};
-use crate::pool::{Answered, AskError, AttemptError, RequestKind, TOO_OLD};
+use crate::pool::{Answered, AskError, AttemptError, RequestKind};
 use crate::question::{Question, Reply};
 use crate::unavailable::{Trouble, Unavailable};
 
@@ -34,7 +34,7 @@ pub enum SwarmError {
         /// What happened.
         trouble: Trouble,
     },
-    /// Each member is away, too old, or lacks a setting.
+    /// Each member is down, or lacks a setting.
     #[error("no member can do this ({})", reasons.join("; "))]
     NoMember {
         /// A sentence for each member.
@@ -129,9 +129,9 @@ impl Client {
             }
             // A second answer: all members were asked. Go on only for one that may yet take the request.
             let mut others = attempts.unavailable(&self.pool.roster.slots()).members;
-            let reasons = others.iter().map(|member| format!("node {}: {}", member.node, reason(&member.trouble)));
+            let reasons = others.iter().map(|member| format!("node {}: {}", member.node, member.trouble));
             let reasons = reasons.collect();
-            others.retain(|member| !matches!(member.trouble, Trouble::Declined { .. } | Trouble::Refused(TOO_OLD)));
+            others.retain(|member| !matches!(member.trouble, Trouble::Declined { .. }));
             let is_dialled = begun.elapsed() < self.pool.options.connect_time_max
                 && others.iter().any(|member| matches!(member.trouble, Trouble::Connecting));
             if !is_dialled && (Unavailable { members: others }).is_unreachable() {
@@ -153,9 +153,7 @@ impl Client {
                 {
                     continue;
                 }
-                Err(
-                    AttemptError::Elsewhere(Trouble::Refused(TOO_OLD)) | AttemptError::Refused(GiveUpReason::Malformed),
-                ) => GraphError::TooOld { node }.into(),
+                Err(AttemptError::Refused(GiveUpReason::Malformed)) => GraphError::TooOld { node }.into(),
                 Err(AttemptError::Refused(reason)) => GraphError::Refused { node, reason }.into(),
                 Err(AttemptError::Unknown(_)) if kind != RequestKind::Read => GraphError::Unknown { node }.into(),
                 Err(
@@ -194,13 +192,6 @@ fn succeeded(node: NodeId, answer: SwarmAnswer) -> Result<SwarmAnswer, SwarmErro
     }
 }
 
-fn reason(trouble: &Trouble) -> String {
-    match trouble {
-        Trouble::Refused(TOO_OLD) => "the node runs an older release".to_owned(),
-        trouble => trouble.to_string(),
-    }
-}
-
 impl Question for SwarmOperation {
     type Answer = SwarmAnswer;
 
@@ -223,11 +214,6 @@ impl Question for SwarmOperation {
     /// Most answers have no position.
     fn is_status(&self) -> bool {
         true
-    }
-
-    fn is_recent(&self) -> bool {
-        // Listings ask this on the side. The search for a newer node would last while any member is down.
-        !matches!(self, Self::FetchOf(..))
     }
 }
 

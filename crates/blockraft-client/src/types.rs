@@ -9,6 +9,7 @@ pub use blockraft_blocks::hash::UnsupportedHash;
 pub use blockraft_blocks::multihash::ParseMultihashError;
 pub use blockraft_blocks::{Block, Cid, CidTarget, Codec, HashCode, Multihash};
 pub use blockraft_files::{AccessError, BlockAccess, Keeper};
+pub use blockraft_frames::EncodeError;
 #[doc(hidden)]
 pub use blockraft_health::{Names, Verdict};
 pub use blockraft_transport::PeerAddress;
@@ -25,7 +26,6 @@ pub use blockraft_types::{
     ChangeRefusal, ClusterId, GroupId, ImportId, Incarnation, LogIndex, LostTail, MembershipChange, NodeId, Position,
     Role, Term,
 };
-pub use blockraft_wire::EncodeError;
 #[doc(hidden)]
 pub use blockraft_wire::client::SettingStatus;
 pub use blockraft_wire::client::graph::{Note, Vertex};

@@ -115,7 +115,7 @@ fn all_lack_the_same(seen: &Observations, leader: &GroupStatus) -> bool {
 
 /// A lag that is too small for a problem, but may include a write that only the stopping member shares with the leader.
 fn lag(own: Option<&GroupStatus>, leader: &GroupStatus, committed: LogIndex) -> Option<String> {
-    let Some(own) = own else { return Some("runs an older release, which reports only to clients".to_owned()) };
+    let Some(own) = own else { return Some("has not reported its log".to_owned()) };
     // A new leader's commit index says nothing before an entry of its own term is committed.
     if own.last_applied.term != leader.term {
         return Some("has not caught up with the current leader".to_owned());

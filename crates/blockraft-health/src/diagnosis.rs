@@ -48,11 +48,6 @@ pub fn member_problems(seen: &Observations, node: NodeId) -> Vec<Problem> {
             let unknown = observation.and_then(|it| it.incomplete.clone()).map(ProblemKind::HealthUnknown);
             reported_problems(seen, view, report).into_iter().chain(unknown).collect()
         }
-        Some(Err(NoReport::OlderRelease { is_full })) => {
-            let is_far = matches!(&view.reserve, Some(Reserve::Short { far }) if far.contains(&node));
-            let behind = is_far.then_some(ProblemKind::CatchingUp(None));
-            is_full.then_some(ProblemKind::DiskFull(None)).into_iter().chain(behind).collect()
-        }
         Some(Err(NoReport::NotAdmitted)) => vec![ProblemKind::NotAdmitted(address_of(seen, node))],
         Some(Err(NoReport::Unreachable(Some(cause)))) => vec![ProblemKind::Down(Some(cause.clone()))],
         Some(Err(NoReport::Unreachable(None))) | None => {
@@ -179,11 +174,7 @@ pub(crate) fn misses_packed_blocks(seen: &Observations, node: NodeId) -> bool {
 
 fn bucket_problems(seen: &Observations) -> Vec<ProblemKind> {
     let Some(bucket) = seen.bucket() else { return Vec::new() };
-    let is_replaced = |member: &BucketMember| {
-        let by_text = || member.trouble.as_ref().is_some_and(|it| REPLACED.iter().any(|words| it.contains(words)));
-        // The catalog's record of a member that is down may be outdated.
-        seen.report(member.node).and_then(|it| it.is_replaced).unwrap_or_else(|| seen.is_up(member.node) && by_text())
-    };
+    let is_replaced = |member: &BucketMember| seen.report(member.node).is_some_and(|it| it.is_replaced == Some(true));
     if bucket.members.iter().any(is_replaced) {
         return vec![ProblemKind::Replaced];
     }
@@ -220,6 +211,3 @@ const CONNECTED_WITHIN_MS: u64 = 30_000;
 
 /// Synchronized clocks differ by far less.
 const CLOCK_SECONDS_MAX: u64 = 60;
-
-/// Releases up to 0.4.0 report a replacement only in the text of a bucket failure.
-const REPLACED: [&str; 2] = ["has taken over the prefix", "has a newer state than this cluster"];

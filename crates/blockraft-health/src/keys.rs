@@ -1,7 +1,7 @@
 //! Finds IPNS keys that no member has, or only one, and names that several keys have.
 
 use blockraft_types::NodeId;
-use blockraft_wire::client::{GroupStatus, KeyReport, LackingKey, MemberReport};
+use blockraft_wire::client::{GroupStatus, KeyReport, LackingKey};
 
 use crate::observation::Observations;
 
@@ -10,15 +10,15 @@ pub(crate) fn keyless_names(seen: &Observations, view: &GroupStatus) -> Vec<Stri
     lacked_by_all(seen, view, None)
 }
 
-/// The keys that only `node` has. Empty if its release doesn't replicate keys, since waiting wouldn't help.
+/// The keys that only `node` has. Empty if it doesn't report its keys.
 pub(crate) fn unreplicated_keys(seen: &Observations, view: &GroupStatus, node: NodeId) -> Vec<String> {
-    let Some(KeyReport::Lacks(own)) = seen.report(node).and_then(MemberReport::keys) else { return Vec::new() };
-    lacked_by_all(seen, view, Some(node)).into_iter().filter(|id| !may_lack(&own, id)).collect()
+    let Some(KeyReport::Lacks(own)) = seen.report(node).and_then(|it| it.keys.as_ref()) else { return Vec::new() };
+    lacked_by_all(seen, view, Some(node)).into_iter().filter(|id| !may_lack(own, id)).collect()
 }
 
-/// A name that several keys have. Only releases up to 0.6.0 and copied key files cause that.
+/// A name that several keys have. Copied key files cause that, and so can keys from release 0.6.0 or earlier.
 pub(crate) fn conflicting_key_name(seen: &Observations, view: &GroupStatus) -> Option<String> {
-    view.members.iter().find_map(|member| seen.report(member.node)?.key_conflict())
+    view.members.iter().find_map(|member| seen.report(member.node)?.key_conflict.clone())
 }
 
 /// The keys that all responding members lack, published ones first. Empty if a member doesn't tell, since it may have
@@ -27,13 +27,13 @@ fn lacked_by_all(seen: &Observations, view: &GroupStatus, except: Option<NodeId>
     let mut lists = Vec::new();
     for node in view.members.iter().map(|member| member.node).filter(|node| Some(*node) != except && seen.is_up(*node))
     {
-        match seen.report(node).and_then(MemberReport::keys) {
+        match seen.report(node).and_then(|it| it.keys.as_ref()) {
             Some(KeyReport::NoSwarm) => {}
             Some(KeyReport::Lacks(keys)) => lists.push(keys),
             _ => return Vec::new(),
         }
     }
-    let mut keys = lists.iter().min_by_key(|list| list.len()).cloned().unwrap_or_default();
+    let mut keys = lists.iter().copied().min_by_key(|list| list.len()).cloned().unwrap_or_default();
     keys.retain(|key| lists.iter().all(|list| may_lack(list, &key.id)));
     keys.sort_by_key(|key| !key.is_published);
     keys.into_iter().map(|key| key.id).collect()

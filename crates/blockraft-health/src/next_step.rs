@@ -102,7 +102,7 @@ impl NextStep {
     pub(crate) fn after_undo(seen: &Observations, problems: &[Problem], has_quorum: bool) -> Option<Self> {
         let view = seen.view()?;
         let is_undone = |node: &NodeId| {
-            let mut undone = seen.reports().flat_map(MemberReport::undone_recoveries);
+            let mut undone = seen.reports().flat_map(|report| report.undone_recoveries.iter().copied());
             is_member(view, *node) && seen.report(*node).is_none() && undone.any(|it| it == *node)
         };
         let undone: Vec<NodeId> = view.members.iter().map(|member| member.node).filter(is_undone).collect();

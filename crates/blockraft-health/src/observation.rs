@@ -25,7 +25,7 @@ pub struct Observation {
     pub address: Option<String>,
     /// The node's report, or the reason why there is none.
     pub report: Result<MemberReport, NoReport>,
-    /// Why the report has only the node's status, although its release can tell more.
+    /// Why the report has only the node's status.
     pub incomplete: Option<String>,
     /// The node's clock, compared with the observer's.
     pub clock: Option<ClockOffset>,
@@ -38,11 +38,6 @@ pub enum NoReport {
     Unreachable(Option<String>),
     /// A process on an empty volume waits at the node's address.
     NotAdmitted,
-    /// The node is connected, but its release sends no reports to other members.
-    OlderRelease {
-        /// Whether the node has said that its disk is full.
-        is_full: bool,
-    },
 }
 
 /// How many seconds a node's clock is ahead of the observer's. The round trip makes this a range.
@@ -126,7 +121,7 @@ impl Observations {
             match &mut member.report {
                 Ok(report) => report.peers.iter_mut().for_each(|peer| peer.connect_failure = None),
                 Err(NoReport::Unreachable(cause)) => *cause = None,
-                Err(NoReport::NotAdmitted | NoReport::OlderRelease { .. }) => {}
+                Err(NoReport::NotAdmitted) => {}
             }
         }
         copy
@@ -139,7 +134,7 @@ impl Observations {
         self.all_reports().any(|other| {
             !is_member(group, other.status.node)
                 && other.group().is_some_and(|own| own.term < group.term)
-                && other.undone_recoveries().into_iter().any(|node| is_member(group, node))
+                && other.undone_recoveries.iter().any(|node| is_member(group, *node))
         })
     }
 
@@ -164,7 +159,7 @@ impl Observations {
     }
 
     pub(crate) fn is_up(&self, node: NodeId) -> bool {
-        self.of(node).is_some_and(|member| matches!(member.report, Ok(_) | Err(NoReport::OlderRelease { .. })))
+        self.of(node).is_some_and(|member| member.report.is_ok())
     }
 
     pub(crate) fn superseded_by(&self, node: NodeId) -> Option<NodeId> {

@@ -34,9 +34,9 @@ impl Node {
         report.superseded_by = self.superseded_by();
         report.is_replaced = is_replaced.ok();
         let (keys, conflict) = keys.ok().flatten().unzip();
-        report.set_keys(keys.as_ref());
-        report.set_undone_recoveries(&Vec::from_iter(self.removal_fence().undone_recoveries()));
-        report.set_key_conflict(conflict.flatten().as_deref());
+        report.keys = keys;
+        report.undone_recoveries = Vec::from_iter(self.removal_fence().undone_recoveries());
+        report.key_conflict = conflict.flatten();
         let membership = self.memberships().borrow().membership.clone();
         let peer = |node| {
             PeerReport::new(node, membership.addresses.get(&node).map(String::as_str), self.connect_failure(node))

@@ -8,7 +8,7 @@ use blockraft_catalog::settings_records::DENYLIST_PIN;
 use blockraft_catalog::{Reserved, Target};
 use blockraft_node::settings_gate::{Head, SETTINGS};
 use blockraft_types::{MembershipChange, NodeId};
-use blockraft_wire::client::graph::{CollectPurpose, Vertex};
+use blockraft_wire::client::graph::CollectPurpose;
 use blockraft_wire::client::swarm::SwarmOperation;
 use blockraft_wire::client::{
     AnyRequest, AuditScope, BucketOperation, DumpOperation, GraphChange, GraphOperation, Inspection, Operation,
@@ -32,7 +32,6 @@ pub(crate) enum Object<'a> {
     None,
     Blocks(&'a [Multihash]),
     Uploads(&'a [UnverifiedBlock]),
-    Vertex(&'a Vertex, Option<&'a str>),
     Pin(&'a Cid, Option<&'a str>),
     /// Pins of the owner that comes last.
     OwnedPin(&'a Cid, Option<&'a str>, &'a str),
@@ -69,8 +68,7 @@ impl<'a> Action<'a> {
     pub(crate) fn names_denylist_pin(&self) -> bool {
         matches!(
             self.2,
-            Object::Vertex(_, Some(DENYLIST_PIN))
-                | Object::Pin(_, Some(DENYLIST_PIN))
+            Object::Pin(_, Some(DENYLIST_PIN))
                 | Object::OwnedPin(_, Some(DENYLIST_PIN), _)
                 | Object::Expiry(_, DENYLIST_PIN, _)
                 | Object::Edit(_, DENYLIST_PIN, ..)
@@ -98,18 +96,11 @@ fn basic(operation: &Operation) -> Action<'_> {
 pub(crate) fn graph(operation: &GraphOperation) -> Action<'_> {
     match operation {
         GraphOperation::InSession { change, .. } => in_session(change),
-        GraphOperation::Unpin { root, .. } => audited("pin/rm", Object::Vertex(root, Some(""))),
-        GraphOperation::UnpinNamed { root, name, .. } => audited("pin/rm", Object::Vertex(root, name.as_deref())),
-        GraphOperation::ChangeReference(change) | GraphOperation::Publish { change, .. } => reference(change),
         GraphOperation::Collect { purpose: CollectPurpose::Preview, .. } | GraphOperation::Survey { .. } => {
             plain("repo/survey")
         }
         GraphOperation::Collect { after, .. } | GraphOperation::Sweep { after } => {
             Action("repo/gc", if after.is_none() { Audited::Yes } else { Audited::UnlessIdle }, Object::None)
-        }
-        GraphOperation::Pin { root, .. } => about("pin/add", Object::Vertex(root, None)),
-        GraphOperation::PinNamed { root, name, .. } | GraphOperation::PinNoted { root, name, .. } => {
-            about("pin/add", Object::Vertex(root, Some(name)))
         }
         GraphOperation::Pins { .. } | GraphOperation::NamedPins { .. } | GraphOperation::Cover { .. } => {
             plain("pin/ls")
@@ -121,10 +112,17 @@ pub(crate) fn graph(operation: &GraphOperation) -> Action<'_> {
         GraphOperation::KeptVersions(name) => about("ref/get", Object::Name(name)),
         GraphOperation::RequireDenylistsVersion => plain("status"),
         GraphOperation::Imports => plain("import/ls"),
-        GraphOperation::OpenImport => plain("import/open"),
         GraphOperation::KeepImport { .. } => plain("import/keep"),
-        // Every upload ends an import.
-        GraphOperation::EndImport { .. } => plain("import/end"),
+        // The audit log tells the operator which client needs an upgrade.
+        GraphOperation::RetiredOpenImport
+        | GraphOperation::RetiredEndImport(_)
+        | GraphOperation::RetiredPin(..)
+        | GraphOperation::RetiredUnpin(..)
+        | GraphOperation::RetiredChangeReference(_)
+        | GraphOperation::RetiredPublish(..)
+        | GraphOperation::RetiredPinNamed(..)
+        | GraphOperation::RetiredUnpinNamed(..)
+        | GraphOperation::RetiredPinNoted(..) => UNKNOWN,
         _ => UNKNOWN,
     }
 }

@@ -118,7 +118,7 @@ impl Records {
         let outcome = match answer {
             GraphAnswer::Collected { blocks, .. } => collected(blocks),
             GraphAnswer::Swept(sweep) => collected(sweep.blocks),
-            GraphAnswer::Unpinned { existed: false } | GraphAnswer::PinsRemoved { widest: None } => "absent",
+            GraphAnswer::PinsRemoved { widest: None } => "absent",
             GraphAnswer::OwnPinsRemoved(removal) => removal.widest.map_or("absent", |_| DONE),
             GraphAnswer::OwnerAbsent => "absent",
             GraphAnswer::OwnerChanged
@@ -139,7 +139,7 @@ impl Records {
                 self.audit.discard();
                 DONE
             }
-            GraphAnswer::Unpinned { .. } | GraphAnswer::PinsRemoved { .. } | GraphAnswer::ReferenceChanged => DONE,
+            GraphAnswer::PinsRemoved { .. } | GraphAnswer::ReferenceChanged => DONE,
             GraphAnswer::ImportOpened { .. } | GraphAnswer::ImportFound | GraphAnswer::Imports(_) => DONE,
             GraphAnswer::Pinned { .. } | GraphAnswer::Pins { .. } | GraphAnswer::NamedPins { .. } => DONE,
             GraphAnswer::Reference { .. } | GraphAnswer::References { .. } => DONE,
@@ -157,7 +157,6 @@ fn texts(object: &Object<'_>) -> Vec<String> {
         Object::None => Vec::new(),
         Object::Blocks(multihashes) => multihashes.iter().map(raw).collect(),
         Object::Uploads(blocks) => blocks.iter().map(|block| raw(&block.multihash)).collect(),
-        Object::Vertex(root, name) => pin(&Cid::v1(root.codec, root.multihash), name),
         Object::Pin(root, name) => pin(root, name),
         Object::OwnedPin(root, name, owner) => [pin(root, name), vec![format!("owner:{owner}")]].concat(),
         Object::Versions(name, versions) => vec![name.to_owned(), format!("keep:{versions}")],

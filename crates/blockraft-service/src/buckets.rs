@@ -1,9 +1,9 @@
 //! Requests about the cluster's bucket.
 
+use blockraft_frames::frame::{EncodeError, Frame};
 use blockraft_node::BucketError;
 use blockraft_transport_quic::ClientName;
 use blockraft_wire::client::{BucketAnswer, BucketOperation, GiveUpReason, Refusal, Response, RetryElsewhereReason};
-use blockraft_wire::frame::{EncodeError, Frame};
 
 use crate::operations::{ADMINISTRATOR, elsewhere};
 use crate::served::Served;

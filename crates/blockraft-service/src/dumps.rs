@@ -1,8 +1,8 @@
 //! Requests of backups.
 
+use blockraft_frames::frame::{EncodeError, Frame};
 use blockraft_transport_quic::ClientName;
 use blockraft_wire::client::{DUMP_BYTES_MAX, DumpOperation, GiveUpReason, Refusal, Response, RetryLaterReason};
-use blockraft_wire::frame::{EncodeError, Frame};
 
 use crate::answer_room::Share;
 use crate::operations::{ADMINISTRATOR, unread};

@@ -3,7 +3,7 @@
 use blockraft_blocks::Multihash;
 use blockraft_catalog::PinRoot;
 use blockraft_node::request_record::RequestRecord;
-use blockraft_node::{CollectError, Consistency as NodeConsistency, ImportError, UnpinNames};
+use blockraft_node::{CollectError, Consistency as NodeConsistency, ImportError};
 use blockraft_transport_quic::ClientName;
 use blockraft_types::{ImportId, Position, Turn};
 use blockraft_wire::client::graph::{CollectPurpose, CollectionMode, GraphAnswer, GraphOperation, Survey};
@@ -14,7 +14,7 @@ use crate::lifetimes;
 use crate::operations::{ADMINISTRATOR, unread, unwritten};
 use crate::owners;
 use crate::pin_lists;
-use crate::pinning::{self, Done, pin, undone, unpin};
+use crate::pinning::{self, Done, undone};
 use crate::references;
 use crate::served::Served;
 
@@ -27,6 +27,9 @@ pub(crate) async fn perform(
 ) -> GraphResponse {
     let GraphRequest { position, operation } = request;
     let done = match operation {
+        // Only this response has a text that old clients print. After `Malformed`, `add` of release 0.1.0 would
+        // continue without a pin.
+        _ if operation.is_retired() => Ok((position, GraphAnswer::PinRefused { reason: UPGRADE_CLIENT.to_owned() })),
         _ if needs_administrator(&operation) && client.as_str() != ADMINISTRATOR => {
             Err(Refusal::GiveUp { reason: GiveUpReason::Forbidden })
         }
@@ -37,33 +40,17 @@ pub(crate) async fn perform(
             Ok(swept) => Ok((swept.position, GraphAnswer::Swept(swept.value.0))),
             Err(error) => uncollected(served, &error),
         },
-        // The client keeps the import open from now on.
-        GraphOperation::OpenImport => import_opened(served, served.node.open_import().await.map(|import| import.id())),
         GraphOperation::KeepImport { import } => import_found(served, served.node.keep_import(import).await),
-        GraphOperation::EndImport { import } => import_found(served, served.node.end_import(import).await),
-        GraphOperation::Pin { root, extent } => pin(served, root, extent, String::new(), Vec::new()).await,
-        GraphOperation::Unpin { root, extent } => unpin(served, root, extent, UnpinNames::Only(String::new())).await,
         GraphOperation::Pins { after, .. } => pin_lists::plain(served, after, position).await,
         GraphOperation::Collect { after, limit, purpose } => collect(served, after, limit, purpose).await,
         GraphOperation::Reference { name, consistency } => references::read(served, name, consistency, position).await,
         GraphOperation::References { prefix, after, limit, consistency } => {
             references::list(served, prefix, after, limit, consistency, position).await
         }
-        GraphOperation::ChangeReference(change) => references::change(served, None, change).await,
-        GraphOperation::Publish { import, change } => references::publish(served, None, import, change).await,
-        GraphOperation::PinNamed { root, extent, name } => pin(served, root, extent, name, Vec::new()).await,
-        // This request never takes the pin without a name.
-        GraphOperation::UnpinNamed { name: Some(name), .. } if name.is_empty() => {
-            Ok((position, GraphAnswer::Unpinned { existed: false }))
-        }
-        GraphOperation::UnpinNamed { root, extent, name } => {
-            unpin(served, root, extent, name.map_or(UnpinNames::Named, UnpinNames::Only)).await
-        }
         GraphOperation::SearchPins(search, owner) => pin_lists::search(served, &search, owner.as_deref()).await,
         GraphOperation::NamedPins { after } => pin_lists::named(served, after, position).await,
         GraphOperation::Survey { after, limit } => survey(served, after, limit).await,
         GraphOperation::Cover { multihash, after } => pin_lists::cover(served, multihash, after).await,
-        GraphOperation::PinNoted { root, extent, name, notes } => pin(served, root, extent, name, notes).await,
         GraphOperation::OwnerGarbage(names) => owners::garbage(served, &names).await,
         GraphOperation::Owners { after } => owners::list(served, after.as_deref()).await,
         GraphOperation::RequireDenylistsVersion => references::require_denylists_version(served).await,
@@ -82,7 +69,6 @@ fn needs_administrator(operation: &GraphOperation) -> bool {
     }
     let reference = match operation {
         GraphOperation::Collect { purpose: CollectPurpose::Remove, .. } | GraphOperation::Sweep { .. } => return true,
-        GraphOperation::ChangeReference(change) | GraphOperation::Publish { change, .. } => change,
         GraphOperation::InSession { change, .. } => match &**change {
             GraphChange::ChangeReference(change) | GraphChange::Publish(_, change) => change,
             GraphChange::SetOwner(..) | GraphChange::RemoveOwner(_) => return true,
@@ -104,7 +90,7 @@ async fn in_session(served: &Served, turn: Turn, change: GraphChange, audit: &Re
         GraphChange::OpenImport => import_opened(served, served.node.open_import_in(turn).await),
         GraphChange::EndImport(import) => import_found(served, served.node.end_import_in(turn, import).await),
         GraphChange::AddPin(cid, options) => match served.node.pin_set().prepare_root(&cid).await {
-            Ok(root) => pinning::add(served, Some(turn), root, &options).await,
+            Ok(root) => pinning::add(served, turn, root, &options).await,
             Err(error) => undone(served, &error),
         },
         GraphChange::RemovePins(cid, options) => {
@@ -116,8 +102,8 @@ async fn in_session(served: &Served, turn: Turn, change: GraphChange, audit: &Re
         }
         GraphChange::SetOwner(owner, update) => owners::set(served, turn, &owner, update).await,
         GraphChange::RemoveOwner(owner) => owners::remove(served, turn, &owner).await,
-        GraphChange::ChangeReference(change) => references::change(served, Some(turn), change).await,
-        GraphChange::Publish(import, change) => references::publish(served, Some(turn), import, change).await,
+        GraphChange::ChangeReference(change) => references::change(served, turn, change).await,
+        GraphChange::Publish(import, change) => references::publish(served, turn, import, change).await,
         _ => Err(Refusal::GiveUp { reason: GiveUpReason::Malformed }),
     }
 }
@@ -144,7 +130,7 @@ async fn collect(served: &Served, after: Option<Multihash>, limit: u32, purpose:
 
 fn uncollected(served: &Served, error: &CollectError) -> Done {
     match error {
-        // Earlier clients know no answer for pins.
+        // The protocol has one response for all three.
         CollectError::Held | CollectError::Pinning | CollectError::Suspect => {
             Ok((served.node.status().last_applied(), GraphAnswer::HeldByImport))
         }
@@ -203,6 +189,10 @@ fn import_refused(served: &Served, error: &ImportError) -> Done {
         _ => Err(Refusal::OutcomeUnknown),
     }
 }
+
+/// The reason for refusing a retired request.
+const UPGRADE_CLIENT: &str =
+    "the node no longer supports this request: upgrade this client to blockraft 0.7.0 or later, and try again";
 
 /// Rows that one request of a collection looks at.
 const SWEEP_PAGE: usize = 1_000;

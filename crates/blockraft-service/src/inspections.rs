@@ -2,10 +2,10 @@
 
 use std::sync::atomic::Ordering;
 
-use blockraft_node::{CatalogAudit, Node, ReadError, WriteError};
+use blockraft_frames::frame::{EncodeError, Frame};
+use blockraft_node::{CatalogAudit, Node, ReadError};
 use blockraft_transport_quic::ClientName;
 use blockraft_wire::client::{GiveUpReason, Inspection, InspectionAnswer, Refusal, Response, ScrubCursor, ScrubPage};
-use blockraft_wire::frame::{EncodeError, Frame};
 
 use crate::operations::ADMINISTRATOR;
 use crate::served::Served;
@@ -29,8 +29,6 @@ pub(crate) async fn perform(
         Inspection::Audit(None) => audit(node.catalog_audit().await).encode(),
         Inspection::Audit(Some(scope)) => match Box::pin(node.begin_catalog_audit(scope)).await {
             Ok(()) => audit(node.catalog_audit().await).encode(),
-            // As the old member would answer.
-            Err(WriteError::MemberTooOld { .. }) => refuse(GiveUpReason::Malformed),
             Err(error) => InspectionAnswer::failed(&error.to_string()).encode(),
         },
         Inspection::Scrub(cursor) => Box::pin(scrub(node, cursor)).await.encode(),

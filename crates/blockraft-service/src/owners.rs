@@ -1,7 +1,7 @@
 //! Requests about owners, and about their pins.
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::{ClusterVersion, Label, PinRoot};
+use blockraft_catalog::{Label, PinRoot};
 use blockraft_node::{Consistency, Owner, OwnerError, OwnerUpdate, PinError, PinOptions, PinSet, UnpinOptions};
 use blockraft_types::Turn;
 use blockraft_wire::client::owner::{self as wire, OWNERS_MAX};
@@ -19,9 +19,6 @@ pub(crate) fn pin_set(served: &Served, owner: Option<&str>) -> Result<PinSet, Pi
 pub(crate) async fn add_pin(served: &Served, turn: Turn, cid: &Cid, options: &PinOptions, terms: &PinTerms) -> Done {
     let adding = async {
         let pins = pin_set(served, terms.owner.as_deref())?.expiring(terms.expires).dated(terms.created);
-        if terms.created.is_some() {
-            served.node.require_version(ClusterVersion::Upkeep).await?;
-        }
         let root = pins.prepare_root(cid).await?;
         pins.add_in(Some(turn), root, options).await
     };

@@ -4,9 +4,9 @@ use core::error::Error;
 
 use blockraft_catalog::{self as catalog, PinRoot};
 use blockraft_node::request_record::RequestRecord;
-use blockraft_node::{Outcome, PinError, PinOptions, Pinning, UnpinExtents, UnpinNames, UnpinOptions, WriteError};
+use blockraft_node::{Outcome, PinError, PinOptions, Pinning, UnpinOptions, WriteError};
 use blockraft_types::{Position, Turn};
-use blockraft_wire::client::graph::{MISSING_MAX, Note, PinExtent, REASON_BYTES_MAX, Vertex};
+use blockraft_wire::client::graph::{MISSING_MAX, REASON_BYTES_MAX, Vertex};
 use blockraft_wire::client::{GraphAnswer, Refusal};
 
 use crate::operations::{unread, unwritten};
@@ -14,8 +14,8 @@ use crate::served::Served;
 
 pub(crate) type Done = Result<(Position, GraphAnswer), Refusal>;
 
-pub(crate) async fn add(served: &Served, turn: Option<Turn>, root: PinRoot, options: &PinOptions) -> Done {
-    added(served, served.node.pin_set().add_in(turn, root, options).await)
+pub(crate) async fn add(served: &Served, turn: Turn, root: PinRoot, options: &PinOptions) -> Done {
+    added(served, served.node.pin_set().add_in(Some(turn), root, options).await)
 }
 
 pub(crate) fn added(served: &Served, pinning: Result<Pinning, PinError>) -> Done {
@@ -37,23 +37,6 @@ pub(crate) async fn remove(
 ) -> Done {
     match served.node.pin_set().remove_audited(Some(turn), root, options, audit).await {
         Ok(removed) => Ok((removed.position, GraphAnswer::PinsRemoved { widest: removed.value })),
-        Err(error) => refused(served, error),
-    }
-}
-
-/// A request of an earlier release, without a turn and a spelling.
-pub(crate) async fn pin(served: &Served, root: Vertex, extent: PinExtent, name: String, meta: Vec<Note>) -> Done {
-    let mut options = PinOptions::new(extent).named(name);
-    options.meta = meta;
-    add(served, None, any_spelling(root), &options).await
-}
-
-/// A request of an earlier release, likewise.
-pub(crate) async fn unpin(served: &Served, root: Vertex, extent: PinExtent, names: UnpinNames) -> Done {
-    let mut options = UnpinOptions::new(UnpinExtents::Only(extent));
-    options.names = names;
-    match served.node.pin_set().remove_in(None, any_spelling(root), &options).await {
-        Ok(removed) => Ok((removed.position, GraphAnswer::Unpinned { existed: removed.value.is_some() })),
         Err(error) => refused(served, error),
     }
 }
@@ -91,10 +74,6 @@ fn sentence(error: &dyn Error) -> String {
     let end = (0..=REASON_BYTES_MAX.min(text.len())).rev().find(|end| text.is_char_boundary(*end));
     text.truncate(end.unwrap_or_default());
     text
-}
-
-const fn any_spelling(Vertex { multihash, codec }: Vertex) -> PinRoot {
-    PinRoot::any(catalog::Vertex { multihash, codec })
 }
 
 pub(crate) const fn told(vertex: catalog::Vertex) -> Vertex {

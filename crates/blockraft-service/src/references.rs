@@ -41,12 +41,8 @@ pub(crate) async fn list(
     Ok((page.position, GraphAnswer::References { references, next: page.value.next.map(String::from) }))
 }
 
-pub(crate) async fn change(served: &Served, turn: Option<Turn>, change: ReferenceChange) -> Done {
-    let changed = match turn {
-        Some(turn) => served.node.change_reference_in(turn, change_of(change)?).await,
-        None => served.node.change_reference(change_of(change)?).await,
-    };
-    match changed {
+pub(crate) async fn change(served: &Served, turn: Turn, change: ReferenceChange) -> Done {
+    match served.node.change_reference_in(turn, change_of(change)?).await {
         Ok(position) => Ok((position, GraphAnswer::ReferenceChanged)),
         Err(ReferenceError::Differs { position }) => Ok((position, GraphAnswer::ReferenceDiffers)),
         Err(ReferenceError::NotPinned) => Ok((served.node.status().last_applied(), not_pinned())),
@@ -55,6 +51,7 @@ pub(crate) async fn change(served: &Served, turn: Option<Turn>, change: Referenc
     }
 }
 
+/// Clients of release 0.7.0 ask this before they store a denylist.
 pub(crate) async fn require_denylists_version(served: &Served) -> Done {
     match Box::pin(served.node.require_version(catalog::ClusterVersion::Denylists)).await {
         Ok(()) => Ok((served.node.status().last_applied(), GraphAnswer::ReferenceChanged)),
@@ -62,9 +59,9 @@ pub(crate) async fn require_denylists_version(served: &Served) -> Done {
     }
 }
 
-pub(crate) async fn publish(served: &Served, turn: Option<Turn>, import: ImportId, change: ReferenceChange) -> Done {
+pub(crate) async fn publish(served: &Served, turn: Turn, import: ImportId, change: ReferenceChange) -> Done {
     let at = || served.node.status().last_applied();
-    match served.node.pin_set().publish_in(turn, import, change_of(change)?).await {
+    match served.node.pin_set().publish_in(Some(turn), import, change_of(change)?).await {
         Ok(position) => Ok((position, GraphAnswer::ReferenceChanged)),
         Err(PublishError::ReferenceDiffers) => Ok((at(), GraphAnswer::ReferenceDiffers)),
         Err(PublishError::ImportExpired) => Ok((at(), GraphAnswer::ImportExpired)),

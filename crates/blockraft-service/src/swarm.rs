@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::PinId;
+use blockraft_frames::frame::{EncodeError, Frame};
 use blockraft_node::swarm::{FetchError, FetchRequest, Publishing, Swarm, SwarmError, SwarmErrorKind, SwarmKey};
 use blockraft_node::{Consistency, PinError, PinInfo, PinOptions, PinState, ReadError, WriteError};
 use blockraft_transport_quic::ClientName;
@@ -13,7 +14,6 @@ use blockraft_wire::client::swarm::{
     ASKED_MAX, FetchPhase, FetchStatus, IpnsKey, KEYS_MAX, PrivateKey, SwarmAnswer, SwarmFault, SwarmOperation,
 };
 use blockraft_wire::client::{GiveUpReason, PinTerms, Refusal, Response};
-use blockraft_wire::frame::{EncodeError, Frame};
 
 use crate::actions;
 use crate::operations::{ADMINISTRATOR, unread, unwritten};

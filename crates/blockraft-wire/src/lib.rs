@@ -1,25 +1,21 @@
-//! Encoding and decoding of all data that leaves a blockraft node.
+//! The client protocol ([`client`]) and the [`snapshot`] format of a blockraft node.
 //!
-//! A [`frame`] consists of a versioned prelude, a postcard header and raw bodies. The crate provides the consensus
-//! messages ([`raft`]), the other requests between nodes ([`node`]) and the client protocol ([`client`]). Crates that
-//! define their own wire types use [`frame::encode`] and [`frame::decode`].
+//! Each request and response is a [frame](blockraft_frames::frame): a versioned prelude, a postcard header and raw bodies.
 //!
 //! # Dependencies
 //!
-//! Layer 2, built on `blockraft-blocks` and on `blockraft-frames`, whose modules it re-exports. A program without
-//! blocks needs only `blockraft-frames`. Neither codec knows its callers or the use of decoded values.
+//! Layer 2, built on `blockraft-blocks` and on `blockraft-frames`, which has the messages between members. Neither codec
+//! knows its callers or the use of decoded values.
 //!
 //! # Example
 //!
 //! ```
-//! use blockraft_types::message::TimeoutNow;
-//! use blockraft_types::{GroupId, Message, Position, Term};
-//! use blockraft_wire::raft::{self, RaftMessage};
+//! use blockraft_types::Position;
+//! use blockraft_wire::client::{Operation, Request};
 //!
-//! let message = Message::TimeoutNow(TimeoutNow { term: Term(3), last: Position::ZERO });
-//! let frame = raft::encode(&[RaftMessage::bare(GroupId(0), message.clone())])?;
-//! let decoded = raft::decode(frame)?;
-//! assert_eq!(decoded[0].message, message);
+//! let request = Request { position: Position::ZERO, operation: Operation::Status };
+//! let (head, tail) = request.encode()?.into_parts();
+//! assert_eq!(Request::decode_parts(head, tail)?, request);
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
@@ -39,8 +35,13 @@
 //!
 //! # Limits
 //!
-//! [`Kind::limits`] for each kind; at most [`raft::MESSAGES_MAX`] messages and [`raft::HEADS_MAX`] heads in a consensus
-//! frame, and [`client::BLOCKS_MAX`] blocks in a client frame. A stored body keeps its whole frame in memory.
+//! [`Kind::limits`] for each kind, and at most [`client::BLOCKS_MAX`] blocks in a frame. A stored body keeps its whole
+//! frame in memory.
+//!
+//! [`DecodeError`]: blockraft_frames::DecodeError
+//! [`EncodeError`]: blockraft_frames::EncodeError
+//! [`Kind::limits`]: blockraft_frames::Kind::limits
+//! [`Limits`]: blockraft_frames::Limits
 
 pub mod client;
 pub mod snapshot;

@@ -7,14 +7,14 @@
 #[path = "wire/samples.rs"]
 mod samples;
 
+use blockraft_frames::frame::PRELUDE_BYTES;
+use blockraft_frames::raft::{self, HEADS_MAX, MESSAGES_MAX, RaftMessage};
+use blockraft_frames::{DecodeError, EncodeError, Kind};
 use blockraft_types::message::{AppendEntries, StreamEpoch, TimeoutNow};
 use blockraft_types::{
     BodyDigest, ChainDigest, EntryHead, EntryKind, GroupId, Incarnation, LogIndex, Membership, Message, NodeId,
     Position, Term,
 };
-use blockraft_wire::frame::PRELUDE_BYTES;
-use blockraft_wire::raft::{self, HEADS_MAX, MESSAGES_MAX, RaftMessage};
-use blockraft_wire::{DecodeError, EncodeError, Kind};
 use bytes::Bytes;
 use peak_alloc::PeakAlloc;
 use samples::{Dice, Sample, fixed, random};

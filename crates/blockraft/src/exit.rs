@@ -2,12 +2,13 @@
 
 use std::error::Error;
 use std::fmt;
+use std::iter;
 use std::path::Path;
 use std::process::ExitCode;
 
-use blockraft::certificates::CertificateError;
 use blockraft_blocks::error_kind;
 use blockraft_client::{BucketError, ConnectError, ErrorKind, GraphError, LoadError, Unavailable};
+use blockraft_server::certificates::CertificateError;
 use blockraft_transport_quic::pki::authority::IssueError;
 use blockraft_transport_quic::pki::credentials::CredentialsError;
 
@@ -154,17 +155,8 @@ pub(crate) fn of_graph(error: &GraphError) -> Exit {
 
 /// An error with all its causes, in one line.
 pub(crate) fn causes(error: &(dyn Error + 'static)) -> String {
-    let mut text = error.to_string();
-    let mut source = error.source();
-    while let Some(cause) = source {
-        // The text of some released errors includes their cause.
-        let told = format!(": {cause}");
-        if !text.ends_with(&told) {
-            text.push_str(&told);
-        }
-        source = cause.source();
-    }
-    text
+    let chain = iter::successors(Some(error), |&error| error.source());
+    Vec::from_iter(chain.map(ToString::to_string)).join(": ")
 }
 
 impl Exit {

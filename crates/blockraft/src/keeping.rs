@@ -17,8 +17,7 @@ use crate::versions::Staging;
 #[derive(Debug)]
 pub(crate) struct Keeping {
     client: Client,
-    /// `None` if the cluster's release has no pins for clients.
-    import: Option<blockraft_files::Keeping<PinSet>>,
+    import: blockraft_files::Keeping<PinSet>,
     /// The reference that gets the root, once the root is pinned.
     reference: Option<String>,
     staging: Staging,
@@ -28,30 +27,18 @@ pub(crate) struct Keeping {
 
 impl Keeping {
     /// Opens an import before the first put. `keep` is a new number of versions for the reference.
-    pub(crate) async fn begin(
-        client: &Client,
-        reference: Option<String>,
-        keep: Option<u8>,
-        output: &Output,
-    ) -> Result<Self, Failure> {
+    pub(crate) async fn begin(client: &Client, reference: Option<String>, keep: Option<u8>) -> Result<Self, Failure> {
         let staging = match &reference {
             Some(name) => Staging::of(client, name, keep).await.map_err(|error| failure(&error))?,
             None => Staging::default(),
         };
-        let import = match open_import(client).await {
-            Ok(import) => Some(import),
-            Err(GraphError::TooOld { .. }) => {
-                output.complain("the nodes run a release without pins for clients, so nothing is pinned");
-                None
-            }
-            Err(error) => return Err(failure(&error)),
-        };
+        let import = open_import(client).await.map_err(|error| failure(&error))?;
         Ok(Self { client: client.clone(), import, reference, staging, terms: None })
     }
 
     /// Like [`begin`](Self::begin) without a reference, for pins with a name or an expiry.
     pub(crate) async fn begin_with(client: &Client, name: String, expires: Option<Deadline>) -> Result<Self, Failure> {
-        let import = Some(open_import(client).await.map_err(|error| failure(&error))?);
+        let import = open_import(client).await.map_err(|error| failure(&error))?;
         let terms = Some((name, expires));
         Ok(Self { client: client.clone(), import, reference: None, staging: Staging::default(), terms })
     }
@@ -65,18 +52,11 @@ impl Keeping {
 
     /// Ends the import without pins. An open import would keep all later blocks from collection until its expiry.
     pub(crate) async fn abandon(self) {
-        if let Some(import) = self.import {
-            import.end().await;
-        }
+        self.import.end().await;
     }
 
     /// Pins the roots, and moves the reference. A failed pin is reported, and its blocks stay without a pin.
     pub(crate) async fn pin(self, roots: &[Cid], output: &Output) -> Exit {
-        let Some(import) = self.import else {
-            let Some(name) = self.reference else { return Exit::Done };
-            output.complain(format_args!("the reference {} wasn't changed: the nodes have none", escaped(name)));
-            return Exit::Failed;
-        };
         let mut exit = Exit::Done;
         // Roots that the reference won't take get plain pins.
         let staging = if self.reference.is_some() && roots.len() == 1 { self.staging } else { Staging::default() };
@@ -119,9 +99,9 @@ impl Keeping {
             exit = exit.max(Exit::Failed);
         }
         if let Some(name) = &self.reference {
-            exit = exit.max(publish(&self.client, import.import(), name, &staging, roots, exit, output).await);
+            exit = exit.max(publish(&self.client, self.import.import(), name, &staging, roots, exit, output).await);
         }
-        import.end().await;
+        self.import.end().await;
         exit
     }
 }

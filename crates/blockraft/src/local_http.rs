@@ -3,7 +3,7 @@
 use std::fs;
 use std::ops::RangeInclusive;
 
-use blockraft::init::Formed;
+use blockraft_server::init::Formed;
 use clap::{Args, value_parser};
 
 use crate::exit::Failure;

@@ -52,5 +52,4 @@ pub(crate) fn legend(names: &MemberNames) -> Option<String> {
     (!pairs.is_empty()).then(|| pairs.join(", "))
 }
 
-const NO_NAMES: &str =
-    "use the id: only members that start with `serve --members` have names, in release 0.3.0 and later";
+const NO_NAMES: &str = "use the id: only members that start with `serve --members` have names";

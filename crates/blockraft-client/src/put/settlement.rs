@@ -4,7 +4,6 @@
 //! turn. If that fails too, a command without effect takes the turn: a session carries out one command per turn, so the
 //! put never happens then. If the turn is taken already, the session has the outcome of the put.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,7 +11,6 @@ use blockraft_blocks::{Block, HashCode, Multihash};
 use blockraft_types::{NodeId, Turn};
 use blockraft_wire::client::{Answer, GiveUpReason, Operation, PutOutcome};
 use futures::future::join_all;
-use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 
 use crate::attempts::Attempts;
@@ -24,13 +22,11 @@ pub(super) struct Settlement<'a> {
     pool: &'a Arc<Pool>,
     /// When the batch began.
     started: Instant,
-    /// Whether a member refuses a command in the turn of another command.
-    guards_turns: Mutex<BTreeMap<NodeId, bool>>,
 }
 
 impl<'a> Settlement<'a> {
-    pub(super) fn new(pool: &'a Arc<Pool>, started: Instant) -> Self {
-        Self { pool, started, guards_turns: Mutex::default() }
+    pub(super) const fn new(pool: &'a Arc<Pool>, started: Instant) -> Self {
+        Self { pool, started }
     }
 
     /// `node` has left the outcome of the batch open, whose first turn is `first`.
@@ -51,7 +47,7 @@ impl<'a> Settlement<'a> {
         let nothing = Multihash::wrap(HashCode::Sha2_256, &[0; 32]).expect("SHA2-256 has 32 bytes");
         let void = Operation::DeleteInSession { turn, multihashes: vec![nothing] };
         match self.pool.ask(&void, RequestKind::Repeatable, &mut Attempts::new(STEP_TIME)).await {
-            Ok(answered) if self.guards_turns(answered.node).await => {
+            Ok(_) => {
                 if let Some(full) = self.pool.full_since(self.started) {
                     attempts.failed(full, Trouble::Refused(DISK_FULL));
                 }
@@ -61,7 +57,7 @@ impl<'a> Settlement<'a> {
             Err(AskError::Refused { reason: GiveUpReason::SessionExpired, .. }) => {
                 self.outcome(&put, &mut Attempts::new(STEP_TIME)).await.map(Ok)
             }
-            Ok(_) | Err(_) => None,
+            Err(_) => None,
         }
     }
 
@@ -70,19 +66,6 @@ impl<'a> Settlement<'a> {
             Answer::Put { outcomes } => outcomes.first().copied(),
             _ => None,
         }
-    }
-
-    /// The preview of 0.1.0 answers a delete in the turn of a put as if the turn was free, and reports the same release.
-    async fn guards_turns(&self, node: NodeId) -> bool {
-        let mut known = self.guards_turns.lock().await;
-        if !known.contains_key(&node)
-            && let Some(slot) = self.pool.roster.slots().iter().find(|slot| slot.member.node == node)
-            && let Ok(Answer::Status(status)) =
-                self.pool.attempt(slot, &Operation::Status, RequestKind::Background, Instant::now() + STEP_TIME).await
-        {
-            known.insert(node, status.release != "0.1.0");
-        }
-        known.get(&node) == Some(&true)
     }
 }
 

@@ -11,15 +11,14 @@ use crate::config::ClientOptions;
 use crate::put::OnUnknown;
 use crate::tests::scripted::{Cluster, Life, Reply, answered, refused};
 
-/// A node that has some blocks. The first release refuses a name without bytes as a hash mismatch. Answers to deletes
-/// are lost.
-fn node(mut has: BTreeSet<Multihash>, knows_names: bool) -> impl FnMut(&Request) -> Reply + Send + 'static {
+/// A node that has some blocks. Responses to deletes are lost.
+fn node(mut has: BTreeSet<Multihash>) -> impl FnMut(&Request) -> Reply + Send + 'static {
     move |request| {
         let (Operation::Put { blocks } | Operation::PutInSession { blocks, .. }) = &request.operation else {
             return Reply::Lost;
         };
         if blocks.iter().all(UnverifiedBlock::is_name) {
-            return match blocks.iter().position(|block| !knows_names || !has.contains(&block.multihash)) {
+            return match blocks.iter().position(|block| !has.contains(&block.multihash)) {
                 None => answered(1, Answer::Put { outcomes: vec![PutOutcome::AlreadyPresent; blocks.len()] }),
                 Some(place) => {
                     let reason = GiveUpReason::HashMismatch { number: place as u32 };
@@ -61,7 +60,7 @@ async fn put(nodes: &Cluster, client: &crate::Client, numbers: impl IntoIterator
 #[tokio::test(start_paused = true)]
 async fn after_a_put_of_present_blocks_only_absent_ones_are_sent() {
     let has = blocks(0..20).iter().map(|block| *block.multihash()).collect();
-    let nodes = Cluster::new([node(has, true)]);
+    let nodes = Cluster::new([node(has)]);
     let client = nodes.client();
     assert_eq!(put(&nodes, &client, 0..5).await, (5, 5_000));
     assert_eq!(put(&nodes, &client, 0..10).await, (10, 0));
@@ -74,19 +73,19 @@ async fn after_a_put_of_present_blocks_only_absent_ones_are_sent() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_of_the_first_release_gets_all_bytes() {
+async fn an_absent_first_block_does_not_end_the_first_question() {
     let has = blocks(0..20).iter().map(|block| *block.multihash()).collect();
-    let nodes = Cluster::new([node(has, false)]);
+    let nodes = Cluster::new([node(has)]);
     let client = nodes.client();
     assert_eq!(put(&nodes, &client, 0..5).await, (5, 5_000));
-    assert_eq!(put(&nodes, &client, 0..5).await, (5, 5_000));
+    assert_eq!(put(&nodes, &client, [30, 0, 1, 2, 3]).await, (4, 1_000));
 }
 
 /// The delete may still be under way. A put in the session rules that out; a question would not.
 #[tokio::test(start_paused = true)]
 async fn after_a_write_that_was_given_up_the_next_one_goes_through_the_log() {
     let has = blocks(0..20).iter().map(|block| *block.multihash()).collect();
-    let nodes = Cluster::new([node(has, true)]);
+    let nodes = Cluster::new([node(has)]);
     let client = nodes.client();
     assert_eq!(put(&nodes, &client, 0..5).await, (5, 5_000));
     assert_eq!(put(&nodes, &client, 0..5).await, (5, 0));
@@ -98,7 +97,7 @@ async fn after_a_write_that_was_given_up_the_next_one_goes_through_the_log() {
 #[tokio::test(start_paused = true)]
 async fn a_question_takes_its_time_from_the_put() {
     let has = blocks(0..20).iter().map(|block| *block.multihash()).collect();
-    let nodes = Cluster::new([node(has, true)]);
+    let nodes = Cluster::new([node(has)]);
     let request_time_max = Duration::from_secs(4);
     let client = nodes.client_with(ClientOptions { request_time_max, ..ClientOptions::default() });
     assert_eq!(put(&nodes, &client, 0..5).await, (5, 5_000));
@@ -111,7 +110,7 @@ async fn a_question_takes_its_time_from_the_put() {
 #[tokio::test(start_paused = true)]
 async fn a_new_client_asks_before_a_large_put_and_then_seldom() {
     let large = |number: u8| Block::hash(HashCode::Sha2_256, vec![number; 256 << 10]);
-    let nodes = Cluster::new([node([*large(0).multihash()].into(), true)]);
+    let nodes = Cluster::new([node([*large(0).multihash()].into())]);
     assert_eq!(nodes.client().put(large(0)).await.unwrap(), PutOutcome::AlreadyPresent);
     assert_eq!(bytes(&nodes), 0);
     let client = nodes.client();

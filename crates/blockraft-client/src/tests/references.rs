@@ -1,20 +1,30 @@
-//! References at nodes of an older release, and names over the limit.
+//! Requests that a node doesn't know, and names over the limit.
 
 use blockraft_blocks::Codec;
+use blockraft_types::NodeId;
 use blockraft_wire::client::reference::NAME_BYTES_MAX;
-use blockraft_wire::client::{Consistency, ReferenceChange};
+use blockraft_wire::client::{BucketOperation, Consistency, ReferenceChange};
 
 use super::scripted::{Cluster, block, honest};
 use crate::pins::GraphError;
 
 #[tokio::test(start_paused = true)]
-async fn nodes_without_references_are_named() {
+async fn a_node_that_does_not_know_a_request_is_named_with_the_way_to_upgrade() {
     let client = Cluster::new([honest(1, &[]), honest(1, &[])]).client();
     let read = client.reference("site", Consistency::Confirmed).await;
     assert!(matches!(read, Err(GraphError::TooOld { .. })), "{read:?}");
     let change = ReferenceChange { name: "site".to_owned(), expected: None, target: Some(block("a").cid(Codec::RAW)) };
     let changed = client.change_reference(change).await;
     assert!(matches!(changed, Err(GraphError::TooOld { .. })), "{changed:?}");
+    let messages = [
+        client.open_import().await.unwrap_err().to_string(),
+        client.kept_versions("site").await.unwrap_err().to_string(),
+        client.bucket(&BucketOperation::Status).await.unwrap_err().to_string(),
+        client.health_of(NodeId(1)).await.unwrap_err().to_string(),
+    ];
+    for message in messages {
+        assert!(message.ends_with("upgrade the node; from 0.6.0 or earlier, stop all members first"), "{message}");
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -82,7 +82,7 @@ pub(super) const PACED: Option<u64> = Some(u64::MAX);
 /// The answer of a node to a request about the bucket, and the seconds that it takes.
 pub(super) type BucketScript = fn(NodeId) -> (BucketAnswer, u64);
 
-/// The answer of a node to a request about the IPFS network; `None` for a node of an older release.
+/// The answer of a node to a request about the IPFS network; `None` if the node doesn't know the request.
 pub(super) type SwarmScript = Arc<dyn Fn(u64, SwarmOperation) -> Option<SwarmAnswer> + Send + Sync>;
 
 struct Node {
@@ -274,7 +274,7 @@ impl Link for Scripted {
             return Err(RequestError::Unknown);
         }
         let Ok(request) = Request::decode_parts(header, body) else {
-            // A node of the first release knows no other requests.
+            // The scripts know no other requests.
             let refusal = Refusal::GiveUp { reason: GiveUpReason::Malformed };
             return Ok(Response::Refused(refusal).encode().unwrap().into_parts());
         };
@@ -427,7 +427,7 @@ pub(super) fn status(commit: u64, members: &[u64]) -> Answer {
         cluster: ClusterId::from_bytes([7; 16]),
         node: NodeId(1),
         incarnation: Incarnation::from_bytes([1; 16]),
-        release: "0.2.0".to_owned(),
+        release: "0.7.0".to_owned(),
         uptime_ms: 1,
         groups: if members.is_empty() { Vec::new() } else { vec![group] },
     })

@@ -11,7 +11,7 @@ use futures::future::join_all;
 use tokio::time::Instant;
 
 use crate::put::{OnUnknown, PutError};
-use crate::tests::scripted::{Cluster, Reply, answered, honest, status};
+use crate::tests::scripted::{Cluster, Reply, answered, honest};
 
 const FULL: Refusal = Refusal::RetryLater { reason: RetryLaterReason::DiskFull };
 const TAKEN: Refusal = Refusal::GiveUp { reason: GiveUpReason::SessionExpired };
@@ -66,30 +66,6 @@ async fn a_put_without_an_answer_is_ruled_out_if_other_puts_meet_a_full_disk() {
     let client = nodes.client();
     for outcomes in join_all([0, 1].map(|number| client.put_many(vec![block(number)], OnUnknown::Resolve))).await {
         assert!(matches!(outcomes[..], [Err(PutError::Unavailable(_))]), "{outcomes:?}");
-    }
-}
-
-/// The preview answers a delete in the turn of a finished put as if the turn was free.
-#[tokio::test(start_paused = true)]
-async fn a_node_of_the_first_release_rules_no_put_out() {
-    for (release, is_ruled_out) in [("0.1.0", false), ("0.2.0", true)] {
-        let nodes = Cluster::new([move |request: &Request| match &request.operation {
-            Operation::PutInSession { blocks, .. } if 1 < blocks.len() => refuse(Refusal::OutcomeUnknown),
-            Operation::PutInSession { .. } => too_late(),
-            Operation::Status => {
-                let Answer::Status(mut status) = status(1, &[]) else { unreachable!("a status") };
-                release.clone_into(&mut status.release);
-                answered(1, Answer::Status(status))
-            }
-            _ => honest(1, &[])(request),
-        }]);
-        for outcome in nodes.client().put_many(vec![block(0), block(1)], OnUnknown::Resolve).await {
-            match outcome {
-                Err(PutError::Unavailable(_)) if is_ruled_out => {}
-                Err(PutError::Unknown { .. }) if !is_ruled_out => {}
-                other => panic!("{release}: {other:?}"),
-            }
-        }
     }
 }
 

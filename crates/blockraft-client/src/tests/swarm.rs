@@ -1,4 +1,4 @@
-//! Fetches, keys and names at members that differ in their settings and releases.
+//! Fetches, keys and names at members that differ in their settings.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -18,7 +18,7 @@ use crate::tests::scripted::{self, Cluster, Life, answered, honest};
 
 const PIN: PinId = PinId { opened: LogIndex(7), number: 0 };
 
-/// Three nodes. The script gives `None` for a node of an older release.
+/// Three nodes. The script gives `None` for a request that the node doesn't know.
 fn cluster(script: impl Fn(u64, SwarmOperation) -> Option<SwarmAnswer> + Send + Sync + 'static) -> Cluster {
     let mut nodes = Cluster::new([honest(1, &[]), honest(1, &[]), honest(1, &[])]);
     nodes.swarm = Some(Arc::new(script));
@@ -35,7 +35,7 @@ async fn order(nodes: &Cluster) -> Result<PinId, SwarmError> {
 
 #[tokio::test(start_paused = true)]
 async fn an_order_goes_to_the_member_that_fetches_also_if_that_is_far_away() {
-    let nodes = cluster(|node, _| [off(), None, Some(SwarmAnswer::Ordered(PIN))][node as usize - 1].clone());
+    let nodes = cluster(|node, _| [off(), off(), Some(SwarmAnswer::Ordered(PIN))][node as usize - 1].clone());
     assert_eq!(order(&nodes).await.unwrap(), PIN);
     nodes.becomes(3, Life::Distant(Duration::from_secs(1)));
     assert_eq!(order(&nodes).await.unwrap(), PIN);
@@ -43,9 +43,9 @@ async fn an_order_goes_to_the_member_that_fetches_also_if_that_is_far_away() {
 
 #[tokio::test(start_paused = true)]
 async fn without_a_member_that_fetches_each_reason_is_told_at_once() {
-    let (nodes, begun) = (cluster(|node, _| if node == 1 { off() } else { None }), Instant::now());
+    let (nodes, begun) = (cluster(|_, _| off()), Instant::now());
     nodes.becomes(3, Life::Killed);
-    let reasons = "node 1: set swarm_fetch; node 2: the node runs an older release; node 3: nobody listens there";
+    let reasons = "node 1: set swarm_fetch; node 2: set swarm_fetch; node 3: nobody listens there";
     assert_eq!(order(&nodes).await.unwrap_err().to_string(), format!("no member can do this ({reasons})"));
     assert!(begun.elapsed() < Duration::from_secs(1));
 }
@@ -188,7 +188,10 @@ async fn an_export_of_all_keys_names_the_members_that_are_down_or_refuse() {
     nodes.becomes(3, Life::Killed);
     let (keys, missing) = nodes.client().export_keys().await;
     assert_eq!(keys, [("self".to_owned(), NodeId(1), private(1)), ("site".to_owned(), NodeId(1), private(7))]);
-    assert!(matches!(&missing[..], [down, old] if down.contains("node 3") && old.contains("upgrade")), "{missing:?}");
+    assert!(
+        matches!(&missing[..], [down, refused] if down.contains("node 3") && refused.contains("stays at its node")),
+        "{missing:?}"
+    );
 }
 
 #[tokio::test(start_paused = true)]

@@ -118,14 +118,25 @@ pub struct CarSection {
 }
 
 /// An unreadable CAR file, with the place.
-#[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error("byte {offset} of the CAR file: {problem}")]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CarError {
     /// The byte offset in the file.
     pub offset: u64,
     /// The problem and the remedy.
-    #[source]
     pub problem: CarProblem,
+}
+
+impl fmt::Display for CarError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "byte {} of the CAR file: {}", self.offset, self.problem)
+    }
+}
+
+impl core::error::Error for CarError {
+    /// The problem is part of the message, so only its own cause follows.
+    fn source(&self) -> Option<&(dyn core::error::Error + 'static)> {
+        self.problem.source()
+    }
 }
 
 /// Problems of CAR files.

@@ -48,7 +48,7 @@ fn a_fault_forbids_the_stop_if_a_majority_needs_the_faulty_member() {
 }
 
 #[test]
-fn the_others_must_be_enough_and_connected_but_may_be_older() {
+fn the_others_must_be_enough_and_connected() {
     assert_eq!(verdict(&[Voter; 3], |it, node| report(it, node).health = None), StopVerdict::Yes);
     assert_eq!(verdict(&[Voter; 3], |it, node| set_clock(it, node, 0, 0)), StopVerdict::Yes);
     assert_eq!(verdict(&[Voter, Voter, Learner], |_, _| {}), StopVerdict::TooFewVoters);
@@ -98,7 +98,7 @@ fn lost_blocks_allow_a_stop_only_if_all_voters_lack_the_same() {
     let rows: [([Option<u64>; 3], &[u64]); 4] = [
         ([Some(7); 3], &[1, 2, 3]),
         ([Some(8), Some(7), Some(7)], &[]),
-        // A member that is still searching, or runs an older release, reports no digest.
+        // A member that is still searching reports no digest.
         ([Some(7), Some(7), None], &[]),
         ([None; 3], &[]),
     ];

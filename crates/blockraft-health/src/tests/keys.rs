@@ -10,7 +10,7 @@ use crate::{NextStep, Observations, State, StopVerdict, Verdict, can_stop};
 fn with(reports: [Option<KeyReport>; 3]) -> Observations {
     let mut seen = cluster(&[Voter; 3]);
     for (node, keys) in (1..).zip(reports) {
-        report(&mut seen, node).set_keys(keys.as_ref());
+        report(&mut seen, node).keys = keys;
     }
     seen
 }
@@ -42,7 +42,7 @@ fn a_full_list_hides_no_lost_key() {
 #[test]
 fn a_name_of_several_keys_is_a_problem() {
     let mut seen = with([HAS_ALL; 3].map(Some));
-    report(&mut seen, 2).set_key_conflict(Some("blog"));
+    report(&mut seen, 2).key_conflict = Some("blog".to_owned());
     let verdict = Verdict::of(&seen);
     assert_eq!((verdict.state, verdict.step()), (State::Degraded, Some(&NextStep::RenameKey)));
     assert_eq!(verdict.summary(), "several IPNS keys have the name \"blog\"");

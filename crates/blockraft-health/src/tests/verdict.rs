@@ -83,7 +83,6 @@ fn a_member_with_a_problem_is_not_relied_on() {
                 "node 3 cannot write: its block store",
                 CheckDisk(THIRD),
             ),
-            (|it| hide(it, 3, NoReport::OlderRelease { is_full: true }), 0, "node 3 cannot write", FreeSpace(THIRD)),
             (behind, 0, "node 2 is catching up (9 of 9 blocks); node 3", AwaitHealth),
             (|it| group(it, 3).lost_tail = LOST_TAIL, 0, "node 3 lost the end of its log", AwaitHealth),
             (|it| health(it, 3).lacks_copies = true, 0, "node 3 is not a full copy yet", AwaitHealth),
@@ -105,10 +104,6 @@ fn problems_of_the_whole_cluster_degrade_it() {
         attach(it, None, |_| {});
         report(it, 2).is_replaced = Some(true);
     };
-    let replaced_in_0_4: Fault = |it| {
-        attach(it, Some("another cluster has taken over the prefix"), |_| {});
-        report(it, 2).is_replaced = None;
-    };
     let survivors_view: Fault = |it| {
         recover(it, true);
         it.members.truncate(1);
@@ -120,7 +115,6 @@ fn problems_of_the_whole_cluster_degrade_it() {
             (|it| group(it, 3).blocks = 8, 1, "the members' catalogs are inconsistent", CompareCatalogs),
             (alarm, 1, "the members' catalogs are inconsistent: that of node 2", RebuildCatalog(NodeId(2))),
             (replaced, 0, "this cluster was replaced", UseSuccessor),
-            (replaced_in_0_4, 0, "this cluster was replaced", UseSuccessor),
             (|it| attach(it, Some("denied"), |_| {}), 1, "the bucket needs attention: it fails for node 2", FixBucket),
             (
                 |it| attach(it, None, |it| it.damaged_packs = 2),
@@ -185,9 +179,8 @@ fn without_a_quorum_the_step_needs_none() {
 
 #[test]
 fn harmless_differences_leave_a_cluster_healthy() {
-    let faults: [Fault; 7] = [
+    let faults: [Fault; 6] = [
         |_| {},
-        |it| hide(it, 1, NoReport::OlderRelease { is_full: false }),
         |it| report(it, 3).health = None,
         |it| (1..=3).for_each(|node| set_clock(it, node, 9_000, 0)),
         |it| set_clock(it, 3, 1_100, 50),
@@ -269,7 +262,7 @@ fn an_undone_recovery_is_never_started_or_preferred() {
     let first = NodeId(1);
     let undo = |it: &mut Observations| {
         recover(it, false);
-        report(it, 2).set_undone_recoveries(&[first]);
+        report(it, 2).undone_recoveries = vec![first];
     };
     let step = |fault: Fault| {
         let verdict = verdict(&[Voter; 3], |it| {

@@ -106,11 +106,7 @@ impl<E: Error + Send + Sync + 'static> From<E> for Failure {
         let mut cause = error.source();
         while let Some(error) = cause {
             fault = fault_of(error).unwrap_or(fault);
-            // The text of some released errors includes their cause.
-            let told = format!(": {error}");
-            if !message.ends_with(&told) {
-                message.push_str(&told);
-            }
+            message = format!("{message}: {error}");
             cause = error.source();
         }
         let kind = error_kind(&error);

@@ -1,23 +1,20 @@
 //! Imports, pins and collection through the protocol.
 
-#![expect(deprecated, reason = "these tests also cover the released ways to pin")]
-
 use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_catalog::settings_records::DENYLIST_PIN;
-use blockraft_catalog::{Label, Notes, PinMode};
+use blockraft_catalog::{Label, Notes, PinRoot};
 use blockraft_log::MemoryDisk;
 use blockraft_transport::Network;
-use blockraft_types::Position;
+use blockraft_types::{ImportId, LogIndex, Position, Sequence, Turn};
 use blockraft_wire::client::graph::{CollectPurpose, CollectionMode, NamedPin, PINS_MAX, Pin, PinExtent, Vertex};
-use blockraft_wire::client::{GiveUpReason, GraphAnswer, GraphOperation, GraphRequest, GraphResponse, Refusal};
+use blockraft_wire::client::{
+    Answer, GiveUpReason, GraphAnswer, GraphChange, GraphOperation, GraphRequest, GraphResponse, Operation, PinOptions,
+    ReferenceChange, Refusal, UnpinOptions,
+};
 
-use super::{client, config, put, service, service_of, start, virtual_time};
+use super::{answer, client, config, put, service, service_of, start, virtual_time};
 use crate::Service;
 use crate::service::Answering;
-
-const fn vertex(Vertex { multihash, codec }: Vertex) -> blockraft_catalog::Vertex {
-    blockraft_catalog::Vertex { multihash, codec }
-}
 
 pub(super) async fn ask(service: &Service, name: &str, operation: GraphOperation) -> GraphResponse {
     let (head, tail) = GraphRequest { position: Position::ZERO, operation }.encode().unwrap().into_parts();
@@ -30,6 +27,19 @@ pub(super) async fn answered(service: &Service, operation: GraphOperation) -> Gr
         GraphResponse::Answered { answer, .. } => answer,
         GraphResponse::Refused(refusal) => panic!("{refusal}"),
     }
+}
+
+/// The request for a change, in a new session.
+pub(super) async fn in_session(service: &Service, change: GraphChange) -> GraphOperation {
+    let Answer::SessionOpened { session } = answer(super::ask(service, Operation::OpenSession).await) else {
+        panic!("no session")
+    };
+    let turn = Turn { session, sequence: Sequence(1), first_unanswered: Sequence(1) };
+    GraphOperation::InSession { turn, change: Box::new(change) }
+}
+
+pub(super) async fn changed(service: &Service, change: GraphChange) -> GraphAnswer {
+    answered(service, in_session(service, change).await).await
 }
 
 fn raw(block: &Block) -> Vertex {
@@ -46,45 +56,45 @@ async fn a_pin_holds_a_graph_until_the_pin_goes() {
     let leaves = blocks(3);
     let text = format!(r#"[{{"/":"{}"}},{{"/":"{}"}}]"#, leaves[0].cid(Codec::RAW), leaves[1].cid(Codec::RAW));
     let root = Block::hash(HashCode::Sha2_256, text);
-    let vertex = Vertex { multihash: *root.multihash(), codec: Codec::DAG_JSON };
-    let pin = GraphOperation::Pin { root: vertex, extent: PinExtent::Recursive };
+    let pin = GraphChange::AddPin(root.cid(Codec::DAG_JSON), PinOptions::default());
     put(&service, &[root.clone(), leaves[1].clone(), leaves[2].clone()]).await;
     let lacking = GraphAnswer::PinIncomplete { missing: vec![raw(&leaves[0])] };
-    assert_eq!(answered(&service, pin.clone()).await, lacking);
+    assert_eq!(changed(&service, pin.clone()).await, lacking);
     put(&service, &leaves[..1]).await;
-    assert_eq!(answered(&service, pin.clone()).await, GraphAnswer::Pinned { already: false });
-    assert_eq!(answered(&service, pin).await, GraphAnswer::Pinned { already: true });
+    assert_eq!(changed(&service, pin.clone()).await, GraphAnswer::Pinned { already: false });
+    assert_eq!(changed(&service, pin).await, GraphAnswer::Pinned { already: true });
 
     let collect = |purpose| GraphOperation::Collect { after: None, limit: 100, purpose };
     let one = GraphAnswer::Collected { blocks: 1, bytes: 2, next: None };
     assert_eq!(answered(&service, collect(CollectPurpose::Preview)).await, one);
-    let GraphAnswer::ImportOpened { import } = answered(&service, GraphOperation::OpenImport).await else { panic!() };
+    let GraphAnswer::ImportOpened { import } = changed(&service, GraphChange::OpenImport).await else { panic!() };
     assert_eq!(answered(&service, collect(CollectPurpose::Remove)).await, GraphAnswer::HeldByImport);
     assert_eq!(answered(&service, GraphOperation::KeepImport { import }).await, GraphAnswer::ImportFound);
-    assert_eq!(answered(&service, GraphOperation::EndImport { import }).await, GraphAnswer::ImportFound);
-    assert_eq!(answered(&service, GraphOperation::EndImport { import }).await, GraphAnswer::ImportExpired);
+    assert_eq!(changed(&service, GraphChange::EndImport(import)).await, GraphAnswer::ImportFound);
+    assert_eq!(changed(&service, GraphChange::EndImport(import)).await, GraphAnswer::ImportExpired);
     assert_eq!(answered(&service, collect(CollectPurpose::Remove)).await, one);
 
     // An import that is opened after a collection protects only what it finds.
     put(&service, &leaves[2..]).await;
-    let GraphAnswer::ImportOpened { .. } = answered(&service, GraphOperation::OpenImport).await else { panic!() };
+    let GraphAnswer::ImportOpened { .. } = changed(&service, GraphChange::OpenImport).await else { panic!() };
     let survey = GraphOperation::Survey { after: None, limit: 100 };
     let GraphAnswer::Surveyed(found) = answered(&service, survey).await else { panic!() };
     assert_eq!((found.blocks, found.bytes, found.old_blocks, found.next), (1, 2, 0, None));
     assert_eq!((found.mode, found.grace_seconds), (CollectionMode::Off, 86_400));
     assert_eq!(answered(&service, collect(CollectPurpose::Remove)).await, one);
 
-    let unpin = GraphOperation::Unpin { root: vertex, extent: PinExtent::Recursive };
-    assert_eq!(answered(&service, unpin.clone()).await, GraphAnswer::Unpinned { existed: true });
-    assert_eq!(answered(&service, unpin).await, GraphAnswer::Unpinned { existed: false });
+    let unpin = GraphChange::RemovePins(root.cid(Codec::DAG_JSON), UnpinOptions::default());
+    assert_eq!(changed(&service, unpin.clone()).await, GraphAnswer::PinsRemoved { widest: Some(PinExtent::Recursive) });
+    assert_eq!(changed(&service, unpin).await, GraphAnswer::PinsRemoved { widest: None });
 }
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_pin_without_all_its_blocks_is_listed_as_incomplete() {
     let node = start(config(1, 1), &Network::new(), &MemoryDisk::new()).await;
     let service = service_of(node.clone());
-    let absent = raw(&blocks(1)[0]);
-    node.open_pin(vertex(absent), PinMode::Recursive, Label::default(), Notes::default()).await.unwrap();
+    let block = &blocks(1)[0];
+    let absent = raw(block);
+    node.pin_set().order(PinRoot::for_cid(&block.cid(Codec::RAW)), Label::default(), Notes::default()).await.unwrap();
     let none = GraphAnswer::Pins { pins: Vec::new(), next: None };
     assert_eq!(answered(&service, GraphOperation::Pins { after: None }).await, none);
     let pin = NamedPin { root: absent, extent: PinExtent::Recursive, name: String::new(), is_complete: false };
@@ -105,11 +115,12 @@ async fn only_the_administrator_adds_or_removes_the_pin_of_a_denylist() {
     let service = service(1 << 20).await;
     let block = &blocks(1)[0];
     put(&service, std::slice::from_ref(block)).await;
-    let (root, extent, name) = (raw(block), PinExtent::Recursive, || DENYLIST_PIN.to_owned());
+    let root = block.cid(Codec::RAW);
     let refused = GraphResponse::Refused(Refusal::GiveUp { reason: GiveUpReason::Forbidden });
     for (client, is_refused) in [("alice", true), ("admin", false)] {
-        let add = GraphOperation::PinNamed { root, extent, name: name() };
-        for operation in [add, GraphOperation::UnpinNamed { root, extent, name: Some(name()) }] {
+        let add = GraphChange::AddPin(root.clone(), PinOptions::default().named(DENYLIST_PIN));
+        for change in [add, GraphChange::RemovePins(root.clone(), UnpinOptions::default().named(DENYLIST_PIN))] {
+            let operation = in_session(&service, change).await;
             assert_eq!(ask(&service, client, operation).await == refused, is_refused, "{client}");
         }
     }
@@ -120,8 +131,7 @@ async fn a_graph_that_cannot_be_pinned_has_a_reason() {
     let service = service(1 << 20).await;
     let block = &blocks(1)[0];
     put(&service, std::slice::from_ref(block)).await;
-    let root = Vertex { multihash: *block.multihash(), codec: Codec(0x99_99) };
-    let answer = answered(&service, GraphOperation::Pin { root, extent: PinExtent::Recursive }).await;
+    let answer = changed(&service, GraphChange::AddPin(block.cid(Codec(0x99_99)), PinOptions::default())).await;
     let GraphAnswer::PinRefused { reason } = answer else { panic!("{answer:?}") };
     assert!(reason.contains("pin the block directly"), "{reason}");
 }
@@ -134,7 +144,7 @@ async fn pages_of_pins_have_all_of_them() {
         put(&service, some).await;
         for block in some {
             let pin = Pin { root: raw(block), extent: PinExtent::Direct };
-            answered(&service, GraphOperation::Pin { root: pin.root, extent: pin.extent }).await;
+            changed(&service, GraphChange::AddPin(block.cid(Codec::RAW), PinOptions::new(pin.extent))).await;
             all.push(pin);
         }
     }
@@ -162,12 +172,49 @@ async fn a_deep_chain_is_pinned_to_its_end_with_and_without_a_name() {
         chain.push(Block::hash(HashCode::Sha2_256, text));
     }
     put(&service, &chain).await;
-    let (root, extent) = (Vertex { multihash: *chain[300].multihash(), codec: Codec::DAG_JSON }, PinExtent::Recursive);
-    for pin in [GraphOperation::Pin { root, extent }, GraphOperation::PinNamed { root, extent, name: "a".to_owned() }] {
-        while answered(&service, pin.clone()).await == GraphAnswer::PinGoesOn {}
+    let root = Vertex { multihash: *chain[300].multihash(), codec: Codec::DAG_JSON };
+    for name in ["", "a"] {
+        let pin = GraphChange::AddPin(chain[300].cid(Codec::DAG_JSON), PinOptions::default().named(name));
+        while changed(&service, pin.clone()).await == GraphAnswer::PinGoesOn {}
     }
     let cover = GraphOperation::Cover { multihash: *chain[0].multihash(), after: None };
     let GraphAnswer::Cover { pins, untraced, next } = answered(&service, cover).await else { panic!() };
     assert_eq!((pins.len(), untraced, next), (2, 0, None));
     assert_eq!((pins[0].pin.root, pins[0].progress.unwrap().blocks), (root, 301));
+}
+
+#[tokio::test(crate = "virtual_time")]
+async fn a_retired_request_changes_nothing_and_tells_the_client_to_upgrade() {
+    let service = service(1 << 20).await;
+    let block = &blocks(1)[0];
+    put(&service, std::slice::from_ref(block)).await;
+    let (root, extent, cid) = (raw(block), PinExtent::Recursive, block.cid(Codec::RAW));
+    changed(&service, GraphChange::AddPin(cid.clone(), PinOptions::default().named("kept"))).await;
+    let import = ImportId { opened: LogIndex(1), number: 0 };
+    let change = ReferenceChange { name: "site".to_owned(), expected: None, target: Some(cid) };
+    for operation in [
+        GraphOperation::RetiredOpenImport,
+        GraphOperation::RetiredEndImport(import),
+        GraphOperation::RetiredUnpin(root, extent),
+        GraphOperation::RetiredUnpinNamed(root, extent, None),
+        GraphOperation::RetiredPin(root, extent),
+        GraphOperation::RetiredPinNamed(root, extent, "a".to_owned()),
+        GraphOperation::RetiredPinNoted(root, extent, "b".to_owned(), Vec::new()),
+        GraphOperation::RetiredChangeReference(change.clone()),
+        GraphOperation::RetiredPublish(import, change),
+    ] {
+        let answer = answered(&service, operation).await;
+        let GraphAnswer::PinRefused { reason } = answer else { panic!("{answer:?}") };
+        assert!(reason.contains("upgrade this client to blockraft 0.7.0 or later"), "{reason}");
+    }
+    let cover = GraphOperation::Cover { multihash: root.multihash, after: None };
+    let GraphAnswer::Cover { pins, .. } = answered(&service, cover).await else { panic!() };
+    assert_eq!(Vec::from_iter(pins.iter().map(|found| found.pin.name.as_str())), ["kept"]);
+    assert_eq!(answered(&service, GraphOperation::Imports).await, GraphAnswer::Imports(Vec::new()));
+}
+
+#[tokio::test(crate = "virtual_time")]
+async fn the_version_request_of_release_0_7_succeeds() {
+    let service = service(1 << 20).await;
+    assert_eq!(answered(&service, GraphOperation::RequireDenylistsVersion).await, GraphAnswer::ReferenceChanged);
 }

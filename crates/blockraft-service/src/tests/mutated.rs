@@ -3,28 +3,35 @@
 use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_test_inputs::check_parser;
 use blockraft_types::Position;
-use blockraft_wire::client::graph::{CollectPurpose, PinExtent, Vertex};
+use blockraft_wire::client::graph::CollectPurpose;
 use blockraft_wire::client::reference::ReferenceChange;
-use blockraft_wire::client::{AnyRequest, Consistency, GraphOperation, GraphRequest, Operation, PinSearch, Request};
+use blockraft_wire::client::{
+    AnyRequest, Consistency, GraphChange, GraphOperation, GraphRequest, Operation, PinOptions, PinSearch, Request,
+};
 use bytes::Bytes;
 use futures::future::join_all;
 
+use super::graphs::in_session;
 use super::{answer, client, put, service, virtual_time};
 
 #[tokio::test(crate = "virtual_time")]
 async fn mutated_requests_get_a_response_and_leave_the_node_serving() {
     let (service, client, block) = (service(1 << 20).await, client("admin"), Block::hash(HashCode::Sha2_256, "a"));
     let (multihash, consistency, position) = (*block.multihash(), Consistency::Confirmed, Position::ZERO);
-    let (root, name) = (Vertex { codec: Codec::RAW, multihash }, "a/name".to_owned());
+    let (root, name) = (block.cid(Codec::RAW), "a/name".to_owned());
     let basic = [
         Operation::Get { multihashes: vec![multihash], consistency },
         Operation::List { cursor: None, limit: 9, consistency },
     ];
     let graph = [
-        GraphOperation::PinNamed { root, extent: PinExtent::Recursive, name: name.clone() },
+        in_session(&service, GraphChange::AddPin(root.clone(), PinOptions::default().named(name.clone()))).await,
         GraphOperation::Collect { after: None, limit: 9, purpose: CollectPurpose::Preview },
         GraphOperation::References { prefix: name.clone(), after: Some(name.clone()), limit: 9, consistency },
-        GraphOperation::ChangeReference(ReferenceChange { name, expected: None, target: Some(block.cid(Codec::RAW)) }),
+        in_session(
+            &service,
+            GraphChange::ChangeReference(ReferenceChange { name, expected: None, target: Some(root) }),
+        )
+        .await,
         GraphOperation::SearchPins(PinSearch::default(), Some("alice".to_owned())),
     ];
     let frames = basic.map(|operation| Request { position, operation }.encode()).into_iter();

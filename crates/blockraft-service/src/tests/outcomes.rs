@@ -1,10 +1,7 @@
 //! The outcomes of puts, deletes and turns as told to a client: never "created" where no put was carried out.
 
-#![expect(deprecated, reason = "these tests also cover the released ways to pin")]
-
 use blockraft_blocks::{Block, Codec, HashCode};
-use blockraft_catalog::{PinMode, Vertex};
-use blockraft_node::Node;
+use blockraft_node::{Node, PinExtent, PinOptions};
 use blockraft_transport::Network;
 use blockraft_types::session::UNANSWERED_MAX;
 use blockraft_types::{Sequence, SessionId, Turn};
@@ -100,8 +97,7 @@ async fn a_delete_is_deleted_absent_or_held_by_a_pin() {
     let (service, node) = served().await;
     let delete = |number| Operation::Delete { multihashes: vec![*block(number).multihash()] };
     answer(ask(&service, Operation::Put { blocks: vec![block(1).into(), block(2).into()] }).await);
-    let root = Vertex { multihash: *block(2).multihash(), codec: Codec::RAW };
-    node.pin(root, PinMode::Direct).await.unwrap();
+    node.pin_set().add(&block(2).cid(Codec::RAW), &PinOptions::new(PinExtent::Direct)).await.unwrap();
     let expected = [(1, DeleteOutcome::Deleted), (1, DeleteOutcome::Absent), (2, DeleteOutcome::HeldByPin)];
     for (number, outcome) in expected {
         assert_eq!(answer(ask(&service, delete(number)).await), Answer::Delete { outcomes: vec![outcome] });

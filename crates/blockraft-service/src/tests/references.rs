@@ -1,19 +1,21 @@
 //! Named references through the protocol.
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode, Multihash};
-use blockraft_wire::client::graph::{PinExtent, Vertex};
 use blockraft_wire::client::reference::{REFERENCES_MAX, Reference, ReferenceChange};
-use blockraft_wire::client::{Consistency, GiveUpReason, GraphAnswer, GraphOperation, GraphResponse, Refusal};
+use blockraft_wire::client::{
+    Consistency, GiveUpReason, GraphAnswer, GraphChange, GraphOperation, GraphResponse, PinOptions, Refusal,
+    UnpinOptions,
+};
 
-use super::graphs::{answered, ask};
+use super::graphs::{answered, ask, changed, in_session};
 use super::{put, service, virtual_time};
 
 fn cid(seed: u16) -> Cid {
     Cid::v1(Codec::RAW, Multihash::of(HashCode::Sha2_256, &seed.to_le_bytes()))
 }
 
-fn change(name: &str, expected: Option<Cid>, target: Option<Cid>) -> GraphOperation {
-    GraphOperation::ChangeReference(ReferenceChange { name: name.to_owned(), expected, target })
+fn change(name: &str, expected: Option<Cid>, target: Option<Cid>) -> GraphChange {
+    GraphChange::ChangeReference(ReferenceChange { name: name.to_owned(), expected, target })
 }
 
 fn read(name: &str) -> GraphOperation {
@@ -24,9 +26,9 @@ fn read(name: &str) -> GraphOperation {
 async fn a_reference_moves_only_from_where_it_is_expected() {
     let service = service(1 << 20).await;
     assert_eq!(answered(&service, read("site")).await, GraphAnswer::Reference { reference: None });
-    assert_eq!(answered(&service, change("site", None, Some(cid(1)))).await, GraphAnswer::ReferenceChanged);
-    assert_eq!(answered(&service, change("site", None, Some(cid(2)))).await, GraphAnswer::ReferenceDiffers);
-    assert_eq!(answered(&service, change("site", Some(cid(1)), Some(cid(2)))).await, GraphAnswer::ReferenceChanged);
+    assert_eq!(changed(&service, change("site", None, Some(cid(1)))).await, GraphAnswer::ReferenceChanged);
+    assert_eq!(changed(&service, change("site", None, Some(cid(2)))).await, GraphAnswer::ReferenceDiffers);
+    assert_eq!(changed(&service, change("site", Some(cid(1)), Some(cid(2)))).await, GraphAnswer::ReferenceChanged);
     let GraphAnswer::Reference { reference: Some(Reference { current, history }) } =
         answered(&service, read("site")).await
     else {
@@ -35,7 +37,7 @@ async fn a_reference_moves_only_from_where_it_is_expected() {
     assert_eq!(current.target, cid(2));
     assert_eq!(history.iter().map(|former| former.target.clone()).collect::<Vec<_>>(), [cid(1)]);
     assert!(history[0].set.index < current.set.index);
-    assert_eq!(answered(&service, change("site", Some(cid(2)), None)).await, GraphAnswer::ReferenceChanged);
+    assert_eq!(changed(&service, change("site", Some(cid(2)), None)).await, GraphAnswer::ReferenceChanged);
     assert_eq!(answered(&service, read("site")).await, GraphAnswer::Reference { reference: None });
 }
 
@@ -44,7 +46,7 @@ async fn pages_of_references_have_all_with_the_prefix() {
     let service = service(1 << 20).await;
     let names: Vec<String> = (0..REFERENCES_MAX + 20).map(|number| format!("a/{number:04}")).collect();
     for name in names.iter().map(String::as_str).chain(["b"]) {
-        answered(&service, change(name, None, Some(cid(1)))).await;
+        changed(&service, change(name, None, Some(cid(1)))).await;
     }
     let (mut listed, mut after) = (Vec::new(), None);
     loop {
@@ -63,24 +65,22 @@ async fn pages_of_references_have_all_with_the_prefix() {
 #[tokio::test(crate = "virtual_time")]
 async fn an_import_ends_with_the_change_of_a_reference_or_stays_open() {
     let service = service(1 << 20).await;
-    let GraphAnswer::ImportOpened { import } = answered(&service, GraphOperation::OpenImport).await else { panic!() };
-    let publish = |expected| GraphOperation::Publish {
-        import,
-        change: ReferenceChange { name: "site".to_owned(), expected, target: Some(cid(1)) },
+    let GraphAnswer::ImportOpened { import } = changed(&service, GraphChange::OpenImport).await else { panic!() };
+    let publish = |expected| {
+        GraphChange::Publish(import, ReferenceChange { name: "site".to_owned(), expected, target: Some(cid(1)) })
     };
     let block = Block::hash(HashCode::Sha2_256, 1_u16.to_le_bytes().to_vec());
-    let (root, extent) = (Vertex { multihash: *block.multihash(), codec: Codec::RAW }, PinExtent::Recursive);
     put(&service, &[block]).await;
-    answered(&service, GraphOperation::Pin { root, extent }).await;
-    answered(&service, GraphOperation::Unpin { root, extent }).await;
-    assert!(matches!(answered(&service, publish(None)).await, GraphAnswer::PinRefused { .. }));
+    changed(&service, GraphChange::AddPin(cid(1), PinOptions::default())).await;
+    changed(&service, GraphChange::RemovePins(cid(1), UnpinOptions::default())).await;
+    assert!(matches!(changed(&service, publish(None)).await, GraphAnswer::PinRefused { .. }));
     assert_eq!(answered(&service, read("site")).await, GraphAnswer::Reference { reference: None });
 
-    answered(&service, GraphOperation::Pin { root, extent }).await;
-    assert_eq!(answered(&service, publish(Some(cid(2)))).await, GraphAnswer::ReferenceDiffers);
+    changed(&service, GraphChange::AddPin(cid(1), PinOptions::default())).await;
+    assert_eq!(changed(&service, publish(Some(cid(2)))).await, GraphAnswer::ReferenceDiffers);
     assert_eq!(answered(&service, GraphOperation::KeepImport { import }).await, GraphAnswer::ImportFound);
-    assert_eq!(answered(&service, publish(None)).await, GraphAnswer::ReferenceChanged);
-    assert_eq!(answered(&service, publish(Some(cid(1)))).await, GraphAnswer::ImportExpired);
+    assert_eq!(changed(&service, publish(None)).await, GraphAnswer::ReferenceChanged);
+    assert_eq!(changed(&service, publish(Some(cid(1)))).await, GraphAnswer::ImportExpired);
 }
 
 #[tokio::test(crate = "virtual_time")]
@@ -88,10 +88,11 @@ async fn only_the_administrator_changes_tokens() {
     let service = service(1 << 20).await;
     let token = || change("blockraft/token/ci", None, Some(cid(1)));
     let refused = GraphResponse::Refused(Refusal::GiveUp { reason: GiveUpReason::Forbidden });
-    assert_eq!(ask(&service, "alice", token()).await, refused);
-    assert!(matches!(ask(&service, "alice", change("site", None, Some(cid(1)))).await, GraphResponse::Answered { .. }));
-    let GraphAnswer::ImportOpened { import } = answered(&service, GraphOperation::OpenImport).await else { panic!() };
-    let GraphOperation::ChangeReference(change) = token() else { panic!() };
-    assert_eq!(ask(&service, "alice", GraphOperation::Publish { import, change }).await, refused);
-    assert_eq!(answered(&service, token()).await, GraphAnswer::ReferenceChanged);
+    let as_alice = async |change| ask(&service, "alice", in_session(&service, change).await).await;
+    assert_eq!(as_alice(token()).await, refused);
+    assert!(matches!(as_alice(change("site", None, Some(cid(1)))).await, GraphResponse::Answered { .. }));
+    let GraphAnswer::ImportOpened { import } = changed(&service, GraphChange::OpenImport).await else { panic!() };
+    let GraphChange::ChangeReference(change) = token() else { panic!() };
+    assert_eq!(as_alice(GraphChange::Publish(import, change)).await, refused);
+    assert_eq!(changed(&service, token()).await, GraphAnswer::ReferenceChanged);
 }

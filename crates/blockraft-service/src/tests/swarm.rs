@@ -115,12 +115,11 @@ async fn with_swarm() -> (Service, Arc<Fake>) {
     (service_of(node), fake)
 }
 
-#[expect(clippy::result_large_err, reason = "tests match on the whole response")]
-async fn ask_as(service: &Service, name: &str, operation: SwarmOperation) -> Result<SwarmAnswer, Response> {
+async fn ask_as(service: &Service, name: &str, operation: SwarmOperation) -> Result<SwarmAnswer, Box<Response>> {
     let (head, tail) = operation.encode().unwrap().into_parts();
     let Answering { head, tail, .. } = service.answer(&client(name), head, tail).await;
     let answered = SwarmAnswer::decode_parts(head.clone(), tail.clone());
-    answered.map(|(_, answer)| answer).map_err(|_| Response::decode_parts(head, tail).unwrap())
+    answered.map(|(_, answer)| answer).map_err(|_| Box::new(Response::decode_parts(head, tail).unwrap()))
 }
 
 async fn ask(service: &Service, operation: SwarmOperation) -> SwarmAnswer {
@@ -184,7 +183,7 @@ async fn only_the_administrator_touches_private_keys() {
     for request in
         [SwarmOperation::AddKey(name(), None), SwarmOperation::ExportKey(name()), SwarmOperation::RemoveKey(name())]
     {
-        assert_eq!(ask_as(&service, "alice", request.clone()).await, Err(forbidden.clone()));
+        assert_eq!(ask_as(&service, "alice", request.clone()).await, Err(Box::new(forbidden.clone())));
         let answer = ask_as(&service, "admin", request).await;
         assert!(matches!(answer, Ok(SwarmAnswer::Key(_) | SwarmAnswer::PrivateKey(_))), "{answer:?}");
     }
@@ -207,7 +206,7 @@ async fn only_the_administrator_publishes_unpublishes_and_sets_a_peer_id() {
     let identity = SwarmOperation::SetPeerKey(PrivateKey::new(vec![1]).unwrap());
     let rename = SwarmOperation::RenameKey { old: "a".into(), new: "b".into() };
     for request in [publish, offline, identity, rename, SwarmOperation::Unpublish("site".into())] {
-        assert_eq!(ask_as(&service, "alice", request.clone()).await, Err(forbidden.clone()));
+        assert_eq!(ask_as(&service, "alice", request.clone()).await, Err(Box::new(forbidden.clone())));
         assert!(ask_as(&service, "admin", request).await.is_ok());
     }
 }

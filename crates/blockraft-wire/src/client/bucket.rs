@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 /// A request about the bucket. Each is answered with the [status](BucketStatus) after it, and may be repeated.
 ///
-/// A node of an older release refuses the request as malformed. The order of the variants is part of the wire format.
+/// The order of the variants is part of the wire format.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum BucketOperation {

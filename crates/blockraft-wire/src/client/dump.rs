@@ -5,7 +5,7 @@ use blockraft_frames::bounded;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-/// A request about a dump, whose id the client draws. A node of an older release refuses the request as malformed.
+/// A request about a dump, whose id the client draws.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum DumpOperation {

@@ -17,42 +17,29 @@ use crate::client::reference::{
 
 /// A request about a graph of blocks, or about references to such graphs.
 ///
-/// After an unknown outcome, [`Unpin`](Self::Unpin), [`EndImport`](Self::EndImport),
-/// [`ChangeReference`](Self::ChangeReference) and a removal must not be repeated automatically: a late execution would
-/// undo changes made in between.
+/// After an unknown outcome, a removal of blocks must not be repeated automatically: a late execution would undo changes
+/// made in between.
+///
+/// The `Retired…` variants made changes outside a session. They keep their positions and fields, so that a node can
+/// recognise them and tell the client to upgrade.
 ///
 /// The order of the variants belongs to the protocol: new variants come last.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum GraphOperation {
-    /// Open an import: blocks that are put or found while the import is open aren't collected.
-    OpenImport,
+    #[doc(hidden)]
+    RetiredOpenImport,
     /// Keep an import open for another lease.
     KeepImport {
         /// The import.
         import: ImportId,
     },
-    /// End an import.
-    EndImport {
-        /// The import.
-        import: ImportId,
-    },
-    /// Pin a block, or all blocks below it. The node reads the links of the blocks itself.
-    ///
-    /// A large graph takes several requests: see [`GraphAnswer::PinGoesOn`].
-    Pin {
-        /// The root.
-        root: Vertex,
-        /// How much the pin covers.
-        extent: PinExtent,
-    },
-    /// Remove a pin.
-    Unpin {
-        /// The root.
-        root: Vertex,
-        /// How much the pin covers.
-        extent: PinExtent,
-    },
+    #[doc(hidden)]
+    RetiredEndImport(ImportId),
+    #[doc(hidden)]
+    RetiredPin(Vertex, PinExtent),
+    #[doc(hidden)]
+    RetiredUnpin(Vertex, PinExtent),
     /// List pins, in the order of their roots' multihashes.
     Pins {
         /// The `next` of the page before; `None` for the first page.
@@ -87,36 +74,14 @@ pub enum GraphOperation {
         /// How recent the answer must be.
         consistency: Consistency,
     },
-    /// Set, move or delete a reference.
-    ChangeReference(ReferenceChange),
-    /// End an import and change a reference: both or neither, and only while a recursive pin has the new target as its root.
-    ///
-    /// The answer may be [`GraphAnswer::PinGoesOn`], or [`GraphAnswer::PinRefused`] without such a pin.
-    Publish {
-        /// The import.
-        import: ImportId,
-        /// The change.
-        change: ReferenceChange,
-    },
-    /// Pin under a name; otherwise as [`Pin`](Self::Pin). Each name makes a pin of its own.
-    PinNamed {
-        /// The root.
-        root: Vertex,
-        /// How much the pin covers.
-        extent: PinExtent,
-        /// The name, at most [`NAME_BYTES_MAX`] bytes.
-        #[serde(deserialize_with = "bounded::text::<_, NAME_BYTES_MAX>")]
-        name: String,
-    },
-    /// Remove the pins of a root that have names.
-    UnpinNamed {
-        /// The root.
-        root: Vertex,
-        /// How much the pins cover.
-        extent: PinExtent,
-        /// The name of the pin; `None` for pins with any name.
-        name: Option<String>,
-    },
+    #[doc(hidden)]
+    RetiredChangeReference(ReferenceChange),
+    #[doc(hidden)]
+    RetiredPublish(ImportId, ReferenceChange),
+    #[doc(hidden)]
+    RetiredPinNamed(Vertex, PinExtent, String),
+    #[doc(hidden)]
+    RetiredUnpinNamed(Vertex, PinExtent, Option<String>),
     /// List the pins that have names or lack blocks, the oldest first.
     NamedPins {
         /// The `next` of the page before; `None` for the first page.
@@ -136,20 +101,14 @@ pub enum GraphOperation {
         /// The `next` of the page before; `None` for the first page.
         after: Option<PinId>,
     },
-    /// Pin with metadata; otherwise as [`PinNamed`](Self::PinNamed).
-    PinNoted {
-        /// The root.
-        root: Vertex,
-        /// How much the pin covers.
-        extent: PinExtent,
-        /// The name, at most [`NAME_BYTES_MAX`] bytes.
-        #[serde(deserialize_with = "bounded::text::<_, NAME_BYTES_MAX>")]
-        name: String,
-        /// The metadata; at most [`NOTES_MAX`] notes.
-        #[serde(deserialize_with = "bounded::vec::<_, _, NOTES_MAX>")]
-        notes: Vec<Note>,
-    },
-    /// Carry out a change once. The answer is [`GraphAnswer::MemberTooOld`] until all members run release 0.2.0.
+    #[doc(hidden)]
+    RetiredPinNoted(
+        Vertex,
+        PinExtent,
+        String,
+        #[serde(deserialize_with = "bounded::vec::<_, _, NOTES_MAX>")] Vec<Note>,
+    ),
+    /// Carry out a change once.
     InSession {
         /// The turn.
         turn: Turn,
@@ -174,9 +133,28 @@ pub enum GraphOperation {
     KeptVersions(#[serde(deserialize_with = "bounded::text::<_, NAME_BYTES_MAX>")] String),
     /// Read the garbage of at most [`OWNERS_MAX`] owners.
     OwnerGarbage(#[serde(deserialize_with = "bounded::vec::<_, _, OWNERS_MAX>")] Vec<String>),
-    /// Raise the cluster version to 9 if it is lower. The response is `ReferenceChanged` or `MemberTooOld`.
+    /// Wait until the cluster has version 9. The response is `ReferenceChanged`. Clients of release 0.7.0 send this.
     #[doc(hidden)]
     RequireDenylistsVersion,
+}
+
+impl GraphOperation {
+    /// Whether nodes no longer carry out this request.
+    #[must_use]
+    pub const fn is_retired(&self) -> bool {
+        matches!(
+            self,
+            Self::RetiredOpenImport
+                | Self::RetiredEndImport(_)
+                | Self::RetiredPin(..)
+                | Self::RetiredUnpin(..)
+                | Self::RetiredChangeReference(_)
+                | Self::RetiredPublish(..)
+                | Self::RetiredPinNamed(..)
+                | Self::RetiredUnpinNamed(..)
+                | Self::RetiredPinNoted(..)
+        )
+    }
 }
 
 /// A block, read under one codec, as a CID names it.
@@ -263,11 +241,9 @@ pub enum GraphAnswer {
         #[serde(deserialize_with = "bounded::text::<_, REASON_BYTES_MAX>")]
         reason: String,
     },
-    /// The pin doesn't exist any more.
-    Unpinned {
-        /// Whether the pin existed before.
-        existed: bool,
-    },
+    /// Never sent; keeps the positions of the later variants.
+    #[doc(hidden)]
+    RetiredUnpinned,
     /// A page of pins. It may be empty although further pages follow.
     Pins {
         /// The pins; at most [`PINS_MAX`].

@@ -1,7 +1,4 @@
 //! The frames of [`GraphOperation`] and [`GraphAnswer`].
-//!
-//! Like the request for put times, they have types of their own beside [`Request`](crate::client::Request) and
-//! `Response`: a node of an older release refuses the request as malformed.
 
 use blockraft_frames::frame::{self, DecodeError, EncodeError, Frame};
 use blockraft_frames::kind::Kind;
@@ -50,16 +47,10 @@ impl GraphRequest {
     /// A longer name than a reference may have.
     pub fn encode(&self) -> Result<Frame, EncodeError> {
         let name_bytes = match &self.operation {
-            GraphOperation::Reference { name, .. } | GraphOperation::PinNamed { name, .. } => name.len(),
+            GraphOperation::Reference { name, .. } => name.len(),
             GraphOperation::SearchPins(search, _) => search.text.len(),
             GraphOperation::KeptVersions(name) => name.len(),
-            GraphOperation::UnpinNamed { name, .. } => name.as_ref().map_or(0, String::len),
             GraphOperation::References { prefix, after, .. } => prefix.len().max(after.as_ref().map_or(0, String::len)),
-            GraphOperation::ChangeReference(change) | GraphOperation::Publish { change, .. } => change.name.len(),
-            GraphOperation::PinNoted { name, notes, .. } => {
-                check_notes(notes)?;
-                name.len()
-            }
             GraphOperation::InSession { change, .. } => match &**change {
                 GraphChange::AddPin(_, options) | GraphChange::AddPinWith(_, options, _) => {
                     check_notes(&options.meta)?;

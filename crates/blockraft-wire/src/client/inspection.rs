@@ -13,7 +13,7 @@ use crate::client::leadership::{LeaderTransfer, TransferRefusal};
 use crate::client::limits::BLOCKS_MAX;
 use crate::client::report::MemberReport;
 
-/// A request that only the asked node can answer. A node of an older release refuses the request as malformed.
+/// A request that only the asked node can answer.
 ///
 /// The order of the variants is part of the wire format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum KeyReport {
-    /// The member has no swarm, and so no keys. After release 0.6.0, such a member reports [`Lacks`](Self::Lacks)
-    /// instead if the cluster has any key.
+    /// The member has no swarm, and so no keys. Such a member reports [`Lacks`](Self::Lacks) instead if the cluster
+    /// has any key.
     NoSwarm,
     /// The member has all keys of the cluster but these: at most [`LACKING_MAX`](Self::LACKING_MAX), published ones
     /// first.

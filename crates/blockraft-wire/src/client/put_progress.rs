@@ -1,6 +1,4 @@
 //! The request for the progress of a slow put, and the answer.
-//!
-//! A node of an older release refuses the request as malformed.
 
 use blockraft_blocks::Multihash;
 use blockraft_frames::frame::{self, DecodeError, EncodeError, Frame};

@@ -1,8 +1,7 @@
 //! The request for [`PutTimes`], and the answer.
 //!
 //! The two have types of their own beside [`Request`](crate::client::Request) and
-//! [`Response`](crate::client::Response): a node of an older release refuses the request as malformed, and
-//! [`Response`](crate::client::Response) reads the refusal.
+//! [`Response`](crate::client::Response), which reads a refusal.
 
 use blockraft_frames::frame::{self, DecodeError, EncodeError, Frame};
 use blockraft_frames::kind::Kind;

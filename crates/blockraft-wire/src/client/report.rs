@@ -1,11 +1,11 @@
 //! Everything that a member tells for the cluster's health verdict.
 //!
-//! The order of the fields is part of the wire format. Newer fields follow each other in `extension`, and a release
-//! skips those that it doesn't know. They are an optional `KeyReport`, the list of undone recoveries, and an optional key
-//! name that several IPNS keys have.
+//! The order of the fields is part of the wire format. The last fields travel in a byte string, the extension, so that a
+//! later release can append more.
 
 use blockraft_frames::bounded;
 use blockraft_types::NodeId;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::client::audit::CatalogAudit;
@@ -15,8 +15,10 @@ use crate::client::key_report::KeyReport;
 use crate::client::limits::STATUS_ROWS_MAX;
 use crate::client::status::{GroupStatus, NodeStatus};
 
-/// The state of a member in its own view. A field is `None` if the member's release or a slow disk doesn't tell it.
+/// The state of a member in its own view. A field is `None` if the member couldn't read it in time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "WireReport", into = "WireReport")]
+#[non_exhaustive]
 pub struct MemberReport {
     /// The member's role, log and connections.
     pub status: NodeStatus,
@@ -33,10 +35,13 @@ pub struct MemberReport {
     /// Whether another cluster has taken over the bucket, or the bucket has a newer history.
     pub is_replaced: Option<bool>,
     /// The other members, then the removed nodes that still dial this one; at most [`STATUS_ROWS_MAX`].
-    #[serde(deserialize_with = "bounded::vec::<_, _, STATUS_ROWS_MAX>")]
     pub peers: Vec<PeerReport>,
-    #[serde(deserialize_with = "bounded::vec::<_, _, EXTENSION_BYTES_MAX>")]
-    extension: Vec<u8>,
+    /// The member's IPNS keys. They are not sent if they don't fit in the extension.
+    pub keys: Option<KeyReport>,
+    /// The voters whose forced recovery the operator has undone at this member.
+    pub undone_recoveries: Vec<NodeId>,
+    /// A key name that several IPNS keys have, if any.
+    pub key_conflict: Option<String>,
 }
 
 /// How a member tries to reach another member.
@@ -66,7 +71,9 @@ impl MemberReport {
             superseded_by: None,
             is_replaced: None,
             peers: Vec::new(),
-            extension: Vec::new(),
+            keys: None,
+            undone_recoveries: Vec::new(),
+            key_conflict: None,
         }
     }
 
@@ -76,52 +83,14 @@ impl MemberReport {
         self.status.groups.first()
     }
 
-    /// The member's IPNS keys; `None` if its release doesn't tell them, or if it hasn't read them yet.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn keys(&self) -> Option<KeyReport> {
-        postcard::from_bytes(&self.extension).ok()?
-    }
-
-    /// Sets what [`keys`](Self::keys) returns.
-    #[doc(hidden)]
-    pub fn set_keys(&mut self, keys: Option<&KeyReport>) {
-        let bytes = postcard::to_vec(&keys).ok();
-        self.extension = bytes.filter(|bytes| bytes.len() <= EXTENSION_BYTES_MAX).unwrap_or_default();
-    }
-
-    /// The voters whose forced recovery the operator has undone at this member.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn undone_recoveries(&self) -> Vec<NodeId> {
-        postcard::from_bytes(&self.extension).map(|(_, nodes): (Option<KeyReport>, _)| nodes).unwrap_or_default()
-    }
-
-    /// Sets what [`undone_recoveries`](Self::undone_recoveries) returns. Call it after [`set_keys`](Self::set_keys).
-    #[doc(hidden)]
-    pub fn set_undone_recoveries(&mut self, nodes: &[NodeId]) {
-        self.set_after_keys(&(nodes, self.key_conflict()));
-    }
-
-    /// A key name that several IPNS keys have; `None` if there is none, or if the member's release doesn't tell.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn key_conflict(&self) -> Option<String> {
-        postcard::from_bytes::<(Option<KeyReport>, Vec<NodeId>, Option<String>)>(&self.extension).ok()?.2
-    }
-
-    /// Sets what [`key_conflict`](Self::key_conflict) returns. Call it after [`set_keys`](Self::set_keys).
-    #[doc(hidden)]
-    pub fn set_key_conflict(&mut self, name: Option<&str>) {
-        self.set_after_keys(&(self.undone_recoveries(), name));
-    }
-
-    /// Replaces the later fields of the extension. Drops the keys if both don't fit.
-    fn set_after_keys(&mut self, fields: &impl Serialize) {
-        let encode = |keys: Option<KeyReport>| {
-            postcard::to_vec(&(keys, fields)).ok().filter(|bytes| bytes.len() <= EXTENSION_BYTES_MAX)
+    /// The extension with these keys; `None` if it is too long. Empty fields at the end are left out.
+    fn extension(&self, keys: Option<&KeyReport>) -> Option<Vec<u8>> {
+        let bytes = match (keys, self.undone_recoveries.as_slice(), &self.key_conflict) {
+            (None, [], None) => Ok(Vec::new()),
+            (_, [], None) => postcard::to_vec(&keys),
+            fields => postcard::to_vec(&fields),
         };
-        self.extension = encode(self.keys()).or_else(|| encode(None)).unwrap_or_default();
+        bytes.ok().filter(|bytes| bytes.len() <= EXTENSION_BYTES_MAX)
     }
 }
 
@@ -131,6 +100,57 @@ impl PeerReport {
     pub fn new(node: NodeId, address: Option<&str>, connect_failure: Option<String>) -> Self {
         Self { node, address: address.map(str::to_owned), connect_failure }
     }
+}
+
+/// The layout of a [`MemberReport`] on the wire.
+#[derive(Serialize, Deserialize)]
+struct WireReport {
+    status: NodeStatus,
+    health: Option<NodeHealth>,
+    bucket: Option<BucketStatus>,
+    audit: Option<CatalogAudit>,
+    clock: Option<u64>,
+    superseded_by: Option<NodeId>,
+    is_replaced: Option<bool>,
+    #[serde(deserialize_with = "bounded::vec::<_, _, STATUS_ROWS_MAX>")]
+    peers: Vec<PeerReport>,
+    #[serde(deserialize_with = "bounded::vec::<_, _, EXTENSION_BYTES_MAX>")]
+    extension: Vec<u8>,
+}
+
+impl From<MemberReport> for WireReport {
+    fn from(report: MemberReport) -> Self {
+        let extension = report.extension(report.keys.as_ref()).or_else(|| report.extension(None)).unwrap_or_default();
+        let MemberReport { status, health, bucket, audit, clock, superseded_by, is_replaced, peers, .. } = report;
+        Self { status, health, bucket, audit, clock, superseded_by, is_replaced, peers, extension }
+    }
+}
+
+impl From<WireReport> for MemberReport {
+    fn from(wire: WireReport) -> Self {
+        let WireReport { status, health, bucket, audit, clock, superseded_by, is_replaced, peers, extension } = wire;
+        let (keys, rest) = next_field(&extension);
+        let (undone_recoveries, rest) = next_field(rest);
+        let (key_conflict, _later) = next_field(rest);
+        Self {
+            status,
+            health,
+            bucket,
+            audit,
+            clock,
+            superseded_by,
+            is_replaced,
+            peers,
+            keys,
+            undone_recoveries,
+            key_conflict,
+        }
+    }
+}
+
+/// A field of the extension, and the bytes after it. A field that is absent or unreadable is empty, as are all later ones.
+fn next_field<T: DeserializeOwned + Default>(bytes: &[u8]) -> (T, &[u8]) {
+    postcard::take_from_bytes(bytes).unwrap_or_default()
 }
 
 /// A text of limited length, which is empty for `None`.
@@ -157,7 +177,7 @@ mod tests {
     use blockraft_test_inputs::check_parser;
     use blockraft_types::{ClusterId, Incarnation, NodeId};
 
-    use super::{MemberReport, PeerReport};
+    use super::{EXTENSION_BYTES_MAX, MemberReport, PeerReport, WireReport};
     use crate::client::key_report::{KeyReport, LackingKey};
     use crate::client::status::NodeStatus;
 
@@ -174,6 +194,10 @@ mod tests {
         }
     }
 
+    fn with_extension(extension: &[u8]) -> MemberReport {
+        WireReport { extension: extension.to_vec(), ..sample().into() }.into()
+    }
+
     #[test]
     fn a_report_has_golden_bytes_and_may_be_extended() {
         let mut bytes = postcard::to_vec(&sample()).unwrap();
@@ -181,41 +205,46 @@ mod tests {
         bytes.pop();
         bytes.extend([2, 8, 9]);
         let (later, rest): (MemberReport, _) = postcard::take_from_bytes(&bytes).unwrap();
-        assert_eq!((later, rest.len()), (MemberReport { extension: vec![8, 9], ..sample() }, 0));
+        assert_eq!((later, rest.len()), (sample(), 0));
     }
 
     #[test]
     fn the_keys_of_a_report_have_golden_bytes_and_later_fields_may_follow() {
-        let (mut report, lacking) = (sample(), KeyReport::Lacks(vec![LackingKey::new("k".to_owned(), true)]));
-        assert_eq!(report.keys(), None);
+        let lacking = KeyReport::Lacks(vec![LackingKey::new("k".to_owned(), true)]);
         for (keys, golden) in [(KeyReport::NoSwarm, &[1, 0][..]), (lacking, &[1, 1, 1, 1, b'k', 1])] {
-            report.set_keys(Some(&keys));
-            assert_eq!(report.extension, golden);
-            report.extension.push(9);
-            assert_eq!(report.keys(), Some(keys));
+            let report = MemberReport { keys: Some(keys), ..sample() };
+            assert_eq!(WireReport::from(report.clone()).extension, golden);
+            for rest in [&[][..], &[9], &[0, 0], &[0, 0, 9]] {
+                assert_eq!(with_extension(&[golden, rest].concat()), report);
+            }
         }
     }
 
     #[test]
     fn the_fields_after_the_keys_have_golden_bytes() {
-        let mut report = sample();
-        report.set_keys(Some(&KeyReport::NoSwarm));
-        assert!(report.undone_recoveries().is_empty());
-        assert_eq!(report.key_conflict(), None);
-        report.set_undone_recoveries(&[NodeId(7)]);
-        report.set_key_conflict(Some("a"));
-        assert_eq!(report.extension, [1, 0, 1, 7, 1, 1, b'a']);
-        assert_eq!(report.keys(), Some(KeyReport::NoSwarm));
-        assert_eq!(report.undone_recoveries(), [NodeId(7)]);
-        assert_eq!(report.key_conflict().as_deref(), Some("a"));
-        let is_read = |bytes: &[u8]| MemberReport { extension: bytes.to_vec(), ..sample() }.key_conflict().is_some();
-        check_parser(&[report.extension], is_read);
+        let report = MemberReport {
+            keys: Some(KeyReport::NoSwarm),
+            undone_recoveries: vec![NodeId(7)],
+            key_conflict: Some("a".to_owned()),
+            ..sample()
+        };
+        let extension = WireReport::from(report.clone()).extension;
+        assert_eq!(extension, [1, 0, 1, 7, 1, 1, b'a']);
+        assert_eq!(with_extension(&extension), report);
+        check_parser(&[extension], |bytes| with_extension(bytes).key_conflict.is_some());
+    }
+
+    #[test]
+    fn keys_that_do_not_fit_are_left_out_and_the_other_fields_stay() {
+        let keys = KeyReport::Lacks(vec![LackingKey::new("k".repeat(EXTENSION_BYTES_MAX), true)]);
+        let expected = MemberReport { undone_recoveries: vec![NodeId(7)], ..sample() };
+        let sent = WireReport::from(MemberReport { keys: Some(keys), ..expected.clone() });
+        assert_eq!(MemberReport::from(sent), expected);
     }
 
     #[test]
     fn mutated_key_reports_are_read_or_rejected() {
-        let is_read = |bytes: &[u8]| MemberReport { extension: bytes.to_vec(), ..sample() }.keys().is_some();
-        check_parser(&[vec![1, 1, 1, 1, b'k', 1]], is_read);
+        check_parser(&[vec![1, 1, 1, 1, b'k', 1]], |bytes| with_extension(bytes).keys.is_some());
     }
 
     #[test]

@@ -115,7 +115,7 @@ pub enum DeleteOutcome {
     Deleted,
     /// The block was not visible before.
     Absent,
-    /// Nothing was done, since a pin covers the block. Clients of older releases can't read the variant.
+    /// Nothing was done, since a pin covers the block.
     HeldByPin,
 }
 

@@ -15,7 +15,7 @@ use crate::client::pin_options::PinOptions;
 
 /// A request about the IPFS network. Keys belong to the node that is asked.
 ///
-/// A node of an older release refuses the request as malformed. The order of the variants is part of the wire format.
+/// The order of the variants is part of the wire format.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum SwarmOperation {

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
 
+use blockraft_frames::node::{self, AskerState, NodeMessage, ReadIndex};
 use blockraft_types::{GroupId, LogIndex, Term};
-use blockraft_wire::node::{self, AskerState, NodeMessage, ReadIndex};
 use bytes::Bytes;
 
 use crate::samples::{Sample, fixed, ticket};

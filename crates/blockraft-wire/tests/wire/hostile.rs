@@ -1,7 +1,7 @@
 //! Any bytes give a value or an error.
 
-use blockraft_wire::frame::PRELUDE_BYTES;
-use blockraft_wire::{DecodeError, Kind, Prelude, node};
+use blockraft_frames::frame::PRELUDE_BYTES;
+use blockraft_frames::{DecodeError, Kind, Prelude, node};
 use bytes::Bytes;
 use proptest::prelude::*;
 

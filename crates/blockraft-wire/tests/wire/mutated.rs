@@ -3,6 +3,8 @@
 use std::fmt::Debug;
 
 use blockraft_blocks::{Cid, Codec, HashCode, Multihash};
+use blockraft_frames::frame::PRELUDE_BYTES;
+use blockraft_frames::{DecodeError, EncodeError, Frame};
 use blockraft_test_inputs::check_parser;
 use blockraft_types::{ImportId, LogIndex, Position, Sequence, SessionId, Turns};
 use blockraft_wire::client::graph::{PinExtent, PinId};
@@ -12,9 +14,7 @@ use blockraft_wire::client::{
     GraphResponse, Histogram, Inspection, InspectionAnswer, OwnerUpdate, PinOptions, PinRow, PinRows, PinTerms,
     PutProgress, PutProgressRequest, PutTimes, StageTimes, UnpinExtents, UnpinOptions,
 };
-use blockraft_wire::frame::PRELUDE_BYTES;
 use blockraft_wire::snapshot::{SnapshotRow, decode_rows, encode_rows};
-use blockraft_wire::{DecodeError, EncodeError, Frame};
 use bytes::Bytes;
 
 #[test]

@@ -1,7 +1,7 @@
 //! Written frames can be read back, and decoding never copies bodies.
 
+use blockraft_frames::{Kind, frame};
 use blockraft_wire::client::{Operation, Request};
-use blockraft_wire::{Kind, frame};
 use bytes::Bytes;
 use proptest::prelude::*;
 

@@ -3,6 +3,12 @@
 use std::net::SocketAddr;
 
 use blockraft_blocks::{Block, HashCode, Multihash};
+use blockraft_frames::node::{
+    ChangeMembers, ChangeMembersReply, ChangeMembersResult, Forward, ForwardReply, ForwardResult, NodeMessage,
+    NotProposed, ReadIndex, ReadIndexReply, ReadIndexResult, Recall, RecallReply,
+};
+use blockraft_frames::raft::RaftMessage;
+use blockraft_frames::{DecodeError, EncodeError, Kind, node, raft};
 use blockraft_types::message::{
     AppendEntries, AppendEntriesReply, AppendVerdict, Ballot, CampaignId, CampaignReason, ConflictHint, Heartbeat,
     HeartbeatReply, InstallSnapshot, InstallSnapshotReply, ReadRound, RequestVote, RequestVoteReply, StreamEpoch,
@@ -18,12 +24,6 @@ use blockraft_wire::client::{
     LeaderHint, ListedBlock, MemberKind, MemberStatus, NodeStatus, Operation, Presence, PutOutcome, Refusal, Request,
     Reserve, Response, RetryElsewhereReason, RetryLaterReason, UnverifiedBlock,
 };
-use blockraft_wire::node::{
-    ChangeMembers, ChangeMembersReply, ChangeMembersResult, Forward, ForwardReply, ForwardResult, NodeMessage,
-    NotProposed, ReadIndex, ReadIndexReply, ReadIndexResult, Recall, RecallReply,
-};
-use blockraft_wire::raft::RaftMessage;
-use blockraft_wire::{DecodeError, EncodeError, Kind, node, raft};
 use bytes::Bytes;
 use rand_xoshiro::SplitMix64;
 use rand_xoshiro::rand_core::{Rng, SeedableRng};
@@ -51,8 +51,8 @@ impl Sample {
         match self {
             Self::Raft(messages) => raft::encode(messages),
             Self::Node(message) => node::encode(message),
-            Self::Request(request) => request.encode().map(blockraft_wire::Frame::into_contiguous),
-            Self::Response(response) => response.encode().map(blockraft_wire::Frame::into_contiguous),
+            Self::Request(request) => request.encode().map(blockraft_frames::Frame::into_contiguous),
+            Self::Response(response) => response.encode().map(blockraft_frames::Frame::into_contiguous),
         }
     }
 

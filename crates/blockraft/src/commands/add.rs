@@ -122,7 +122,7 @@ async fn upload(arguments: AddArguments, output: &mut Output) -> Result<Exit, Fa
             Some(Keeping::begin_with(client, arguments.pin_name.clone().unwrap_or_default(), expires).await?)
         }
         Some(client) if !arguments.no_pin => {
-            Some(Keeping::begin(client, arguments.reference.clone(), arguments.keep, output).await?)
+            Some(Keeping::begin(client, arguments.reference.clone(), arguments.keep).await?)
         }
         _ => None,
     };

@@ -2,9 +2,9 @@
 
 use std::path::PathBuf;
 
-use blockraft::certificates::{AuthorityFolder, CertificateError};
 use blockraft_client::Member;
 use blockraft_client::status::furthest;
+use blockraft_server::certificates::{AuthorityFolder, CertificateError};
 use blockraft_transport_quic::{ClientConnection, Credentials};
 use blockraft_types::ClusterId;
 use clap::{Args, Subcommand};
@@ -62,7 +62,7 @@ pub(crate) async fn run(command: AuthorityCommand, output: &mut Output) -> Resul
                 || json!({ "authority_days": days }),
             )?;
             output.remark(
-                "next: upgrade any older members and clients, run `blockraft members renew` for each member and \
+                "next: run `blockraft members renew` for each member and \
                  `blockraft client renew` for each client, restart running clients, then run \
                  `blockraft authority retire`",
             );
@@ -155,10 +155,6 @@ warns 90 days before it expires. You can rotate it at any time:
      a member or client still needs the old CA:
        blockraft authority retire --ca cluster
   5. Renew each member and client again, and replace the copies again.
-
-Upgrade all members and clients first. The 0.1.0 preview, whose --version also
-prints 0.1.0, does not send the cross-signed certificate of the new CA, so peers
-that trust only the old CA reject it.
 
 JSON of renew: {\"authority_days\": days until the new CA expires}
 JSON of retire: {\"outcome\": \"changed\" | \"already so\"}";

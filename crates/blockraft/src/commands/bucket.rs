@@ -7,7 +7,7 @@ mod work;
 use std::path::{Path, PathBuf};
 
 use blockraft_blocks::Cid;
-use blockraft_client::{BucketError, BucketOperation, Client, Consistency};
+use blockraft_client::{BucketOperation, Client, Consistency};
 use blockraft_input::shown::escaped;
 use clap::{Args, Subcommand};
 use serde_json::json;
@@ -136,14 +136,7 @@ async fn carry_out(client: &Client, command: BucketCommand, output: &mut Output)
                 output.remark("Checking that the old cluster is stopped. After a forced recovery, this takes 45 s.");
             }
             let operation = if discard_later_state { BucketOperation::Adopt } else { BucketOperation::AdoptIfNewest };
-            let (_, status) = match client.bucket(&operation).await {
-                Err(BucketError::OldRelease { node }) => {
-                    output
-                        .warn(format_args!("node {node} runs an older release, which doesn't check for later states"));
-                    ask(client, attempt, &BucketOperation::Adopt).await?
-                }
-                adopted => adopted.map_err(|error| request::failure(attempt, &error))?,
-            };
+            let (_, status) = ask(client, attempt, &operation).await?;
             if before.awaits_adoption {
                 output.remark(
                     "The old cluster's checkpoints, restore points and unused packs will be deleted after the deletion delay.",
@@ -243,7 +236,6 @@ if the server needs it, AWS_REGION. Set them in the node's environment, or in
 bucket.env in its data directory. This command does not read them itself. If the
 target is a directory, it must exist.
 
-All members must be running this release, and cannot be downgraded afterwards.
 The command may take up to three times --timeout.
 
 Prints the cluster's own prefix in the bucket.

@@ -32,7 +32,7 @@ pub(crate) async fn run(arguments: CanStopArguments, output: &mut Output) -> Res
     let client = arguments.connection.connect().await?;
     let names = recorded_names(&client).await;
     let label = names.label(node);
-    let CanStop { verdict, older, health, .. } =
+    let CanStop { verdict, health, .. } =
         client.can_stop_named(node, Duration::from_secs(arguments.wait), &names).await;
     client.close().await;
     let reasons = match verdict {
@@ -43,10 +43,6 @@ pub(crate) async fn run(arguments: CanStopArguments, output: &mut Output) -> Res
         }
         _ => vec!["the other voters are no majority; that takes three voters or more".to_owned()],
     };
-    for other in older {
-        let other = names.label(other);
-        output.warn(format_args!("{other} runs an older release: its disk and its copies are unknown"));
-    }
     let is_own = |problem: &Problem| problem.node == Some(node);
     let is_down = health.problems.iter().any(|it| is_own(it) && matches!(it.kind, ProblemKind::Down(_)));
     let is_impaired = health.tolerates == 0 && !health.problems.iter().all(is_own);
@@ -79,9 +75,6 @@ lack, and full disks if this member's disk is full too or writes already fail.
 A voter that cannot use the bucket counts only if it has all blocks locally.
 The only holder of an IPNS key must wait until another member has fetched it,
 which requires a swarm on that member.
-
-Nodes of release 0.1.0 do not report their disk or missing blocks. Only their
-log is checked, and a warning is printed.
 
 JSON: {\"node\", \"can_stop\", \"reasons\"}
 Exit codes: 0 safe to stop, 1 not safe, 2 no such member, 5 no node reachable.";

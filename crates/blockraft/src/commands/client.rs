@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use blockraft::certificates::{AuthorityFolder, IssuedClient, Signer};
+use blockraft_server::certificates::{AuthorityFolder, IssuedClient, Signer};
 use blockraft_server::client_records::await_replication;
 use blockraft_transport_quic::ClientName;
 use clap::{Args, Subcommand};
@@ -92,7 +92,7 @@ pub(crate) fn run(command: &ClientCommand, output: &mut Output) -> Result<Exit, 
         if !is_list && !await_replication(&folder, &name) {
             output.warn(
                 "only this volume has a record of the new key so far; its member replicates the record once it \
-                 runs this release and reaches a quorum",
+                 reaches a quorum",
             );
         }
     }

@@ -85,7 +85,7 @@ async fn upload(arguments: ImportArguments, output: &mut Output) -> Result<Exit,
     let keeping = if arguments.no_pin {
         None
     } else {
-        Some(Keeping::begin(&client, arguments.reference.clone(), arguments.keep, output).await?)
+        Some(Keeping::begin(&client, arguments.reference.clone(), arguments.keep).await?)
     };
     let mut whole = Vec::new();
     let mut imported = import_all(&client, &arguments, &mut whole, output).await;

@@ -4,9 +4,9 @@ use std::fmt::Write as _;
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 
-use blockraft::address;
-use blockraft::init::{self, Formed, InitError};
+use blockraft_server::address;
 use blockraft_server::data_dir::DataDirError;
+use blockraft_server::init::{self, Formed, InitError};
 use blockraft_transport::PeerAddress;
 use clap::Args;
 use serde_json::{Value, json};

@@ -4,7 +4,7 @@ use std::fs;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use blockraft::token::Token;
+use blockraft_server::token::Token;
 use clap::Args;
 use serde_json::json;
 

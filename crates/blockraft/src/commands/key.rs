@@ -14,7 +14,6 @@ use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure, causes};
 use crate::member_name::IdOrName;
 use crate::output::Output;
-use crate::shell::shell_word;
 use crate::swarm_failure::{CONFLICT_HINT, exit_of, nodes, swarm_failure};
 use crate::{key_file, kubo_keys, typed};
 
@@ -31,7 +30,7 @@ pub(crate) enum KeyCommand {
     /// List the keys, their references, and the members that lack them
     #[command(visible_alias = "ls")]
     List(ConnectionArguments),
-    /// Copy keys to the members that do not have them. Only members of release 0.5.0 or older need this
+    /// Copy keys now to the members that do not have them. Members also fetch keys by themselves
     Copy(CopyArguments),
     /// Rename a key on all members. Its IPNS name stays the same
     Rename(RenameArguments),
@@ -128,7 +127,7 @@ pub(crate) async fn run(command: KeyCommand, output: &mut Output) -> Result<Exit
     match command {
         KeyCommand::Gen(GenArguments { name, connection }) => {
             let made = with_keys(&connection, async |keys| keys.generate(&name).await.map_err(failure)).await?;
-            report(&name, "stored", &made, "copy", output)
+            report(&name, "stored", &made, output)
         }
         KeyCommand::Import(arguments) => Box::pin(import(*arguments, output)).await,
         KeyCommand::Export(arguments) => export(arguments, output).await,
@@ -138,11 +137,11 @@ pub(crate) async fn run(command: KeyCommand, output: &mut Output) -> Result<Exit
         }
         KeyCommand::Rename(RenameArguments { name, new_name, keys }) => {
             let renamed = keys.with(async |keys| keys.rename(&name, &new_name).await.map_err(failure)).await?;
-            report(&new_name, "renamed", &renamed, &format!("rename {}", shell_word(&name)), output)
+            report(&new_name, "renamed", &renamed, output)
         }
         KeyCommand::Rm(RmArguments { name, keys }) => {
             let removed = keys.with(async |keys| keys.remove(&name).await.map_err(failure)).await?;
-            report(&name, "removed", &removed, "rm", output)
+            report(&name, "removed", &removed, output)
         }
     }
 }
@@ -162,7 +161,7 @@ async fn import(arguments: ImportArguments, output: &mut Output) -> Result<Exit,
     if let (Some(name), Some(file)) = (&name, file) {
         let key = key_file::read(&file)?;
         let importing = async |keys: KeySet| keys.import(name, key).await.map_err(|error| swarm_failure(&error));
-        return report(name, "stored", &with_keys(&connection, importing).await?, "copy", output);
+        return report(name, "stored", &with_keys(&connection, importing).await?, output);
     }
     let found = saved.read(name.as_deref(), output).await?;
     if let Some(member) = connection.id_if_given(saved.peer_id.as_ref()).await? {
@@ -193,7 +192,7 @@ async fn import(arguments: ImportArguments, output: &mut Output) -> Result<Exit,
             }
             let name = key.name_in(keys.list());
             exit = exit.max(match keys.import(name, key.private.clone()).await {
-                Ok(stored) => report(name, "stored", &stored, "copy", output)?,
+                Ok(stored) => report(name, "stored", &stored, output)?,
                 Err(error) => output.skip(swarm_failure(&error))?,
             });
         }
@@ -249,9 +248,6 @@ fn list(keys: &KeySet, output: &mut Output) -> Result<Exit, Failure> {
     }
     if list.names().into_iter().any(|name| keys.get(name).is_ok_and(|key| !key.lacking.is_empty())) {
         output.remark("Members fetch missing keys by themselves. If a key stays missing, look for `swarm_trouble` in that member's log");
-        output.remark(
-            "Members of release 0.5.0 or older need `blockraft key copy`, `blockraft key rm` or `blockraft key rename`",
-        );
     }
     Ok(Exit::Done)
 }
@@ -263,7 +259,7 @@ async fn copy(keys: &KeySet, only: Option<&str>, output: &mut Output) -> Result<
             Ok(mut copied) => {
                 print(name, "copied", &copied, output)?;
                 copied.left.retain(|node, _| !list.unasked.contains_key(node));
-                exit = exit.max(warn_of_members(copied.left.values(), &format!("copy {}", shell_word(name)), output));
+                exit = exit.max(warn_of_members(copied.left.values(), output));
             }
             Err(error) => {
                 exit = exit.max(exit_of(&error));
@@ -271,13 +267,13 @@ async fn copy(keys: &KeySet, only: Option<&str>, output: &mut Output) -> Result<
             }
         }
     }
-    Ok(exit.max(warn_of_members(list.unasked.values(), "copy", output)))
+    Ok(exit.max(warn_of_members(list.unasked.values(), output)))
 }
 
-/// Prints a change, and the command that finishes it at the other members.
-fn report(name: &str, outcome: &str, change: &KeyChange, later: &str, output: &mut Output) -> Result<Exit, Failure> {
+/// Prints a change, and names the members that it hasn't reached.
+fn report(name: &str, outcome: &str, change: &KeyChange, output: &mut Output) -> Result<Exit, Failure> {
     print(name, outcome, change, output)?;
-    let exit = warn_of_members(change.left.values(), &format!("{later} {}", shell_word(name)), output);
+    let exit = warn_of_members(change.left.values(), output);
     // A member that refuses, for example because another key has the name there, won't catch up.
     let is_refusal = |error: &SwarmError| matches!(error, SwarmError::Failed { fault: SwarmFault::Invalid, .. });
     Ok(if change.is_durable && !change.left.values().any(is_refusal) { Exit::Done } else { exit })
@@ -295,7 +291,7 @@ fn print(name: &str, outcome: &str, change: &KeyChange, output: &mut Output) -> 
 }
 
 /// Names the members that a change hasn't reached. A member without a swarm needs no key, and is no failure.
-fn warn_of_members<'a>(errors: impl Iterator<Item = &'a SwarmError>, later: &str, output: &Output) -> Exit {
+fn warn_of_members<'a>(errors: impl Iterator<Item = &'a SwarmError>, output: &Output) -> Exit {
     let mut exit = Exit::Done;
     for error in errors {
         if matches!(error, SwarmError::Failed { fault: SwarmFault::Off, .. }) {
@@ -305,10 +301,7 @@ fn warn_of_members<'a>(errors: impl Iterator<Item = &'a SwarmError>, later: &str
             )));
             continue;
         }
-        output.warn(escaped(format_args!(
-            "{}; the member catches up by itself, but with release 0.5.0 or older, run `blockraft key {later}` later",
-            causes(error)
-        )));
+        output.warn(escaped(format_args!("{}; the member catches up by itself", causes(error))));
         exit = exit.max(exit_of(error)).max(Exit::Failed);
     }
     exit
@@ -341,8 +334,8 @@ Examples:
 All commands except `list` require the `admin` credentials. No command
 overwrites a key. If a member is skipped, a warning names it, and it gets the
 change when it returns. The exit code is 0 once the change is committed, and a
-new key is on a majority of the voters that may have an IPFS swarm. `copy`, and
-a cluster with a member of release 0.5.0 or older, need all members with a swarm.
+new key is on a majority of the voters that may have an IPFS swarm. `copy` needs
+all members with a swarm.
 
 A node stores up to 1,000 keys: Ed25519, secp256k1, ECDSA P-256, or RSA of 2,048,
 3,072 or 4,096 bits. A name has at most 64 bytes, with no slash, control

@@ -3,8 +3,8 @@
 use std::net::SocketAddr;
 use std::path::Path;
 
-use blockraft::address::listening_for;
 use blockraft_server::Server;
+use blockraft_server::address::listening_for;
 use blockraft_server::settings::Source;
 use blockraft_transport::PeerAddress;
 

@@ -4,12 +4,12 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use blockraft::certificates::AuthorityFolder;
-use blockraft::lost_keys::{LOST_KEYS, LOST_KEYS_MAX, LostKey, holder, key_of, reference_name};
 use blockraft_catalog::Target;
 use blockraft_client::{Client, Consistency, GraphError, ReferenceChange};
 use blockraft_input::text;
+use blockraft_server::certificates::AuthorityFolder;
 use blockraft_server::client_records::{keys_to_revoke, members_without_records};
+use blockraft_server::lost_keys::{LOST_KEYS, LOST_KEYS_MAX, LostKey, holder, key_of, reference_name};
 use blockraft_transport_quic::{ClientName, KeyFingerprint, held_certificates};
 use clap::{Args, Subcommand};
 use serde_json::json;

@@ -12,7 +12,6 @@ use crate::commands::key::KeysArguments;
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure, causes};
 use crate::output::Output;
-use crate::shell::shell_word;
 use crate::swarm_failure::{nodes, swarm_failure};
 use crate::typed;
 
@@ -108,10 +107,7 @@ async fn publish(keys: &KeySet, arguments: &PublishArguments, output: &mut Outpu
         let unasked = keys.list().unasked.values().map(|error| format!("a member may lack the key: {}", causes(error)));
         let lack = (!lacking.is_empty()).then(|| format!("the key is missing at {}", nodes(&lacking)));
         for warning in lack.into_iter().chain(unasked) {
-            output.warn(escaped(format_args!(
-                "{warning}; it gets the key by itself, but with release 0.5.0 or older, run `blockraft key copy {}`",
-                shell_word(key)
-            )));
+            output.warn(escaped(format_args!("{warning}; it gets the key by itself")));
         }
     }
     if ttl.is_some_and(|ttl| lifetime.unwrap_or(DEFAULT_LIFETIME) < ttl) {

@@ -1,7 +1,7 @@
 //! `blockraft owner`.
 
 use blockraft_catalog::Owner;
-use blockraft_client::{GraphError, ListedOwner, OwnerUpdate};
+use blockraft_client::{ListedOwner, OwnerUpdate};
 use blockraft_input::shown::escaped;
 use clap::{Args, Subcommand};
 use serde_json::json;
@@ -106,11 +106,8 @@ async fn list(arguments: LsArguments, output: &mut Output) -> Result<Exit, Failu
     let (client, mut after) = (arguments.connection.connect().await?, None::<String>);
     loop {
         let mut page = client.owners(after.as_deref()).await.map_err(|error| pin::failure(&error))?;
-        let garbage = match client.owner_garbage(&page).await {
-            Err(GraphError::TooOld { .. }) => Vec::new(),
-            garbage => garbage.map_err(|error| pin::failure(&error))?,
-        };
-        page.iter().enumerate().try_for_each(|(place, owner)| show(owner, garbage.get(place).copied(), output))?;
+        let garbage = client.owner_garbage(&page).await.map_err(|error| pin::failure(&error))?;
+        page.iter().zip(garbage).try_for_each(|(owner, garbage)| show(owner, garbage, output))?;
         let Some(last) = page.pop() else { break };
         after = Some(last.name);
     }
@@ -118,14 +115,13 @@ async fn list(arguments: LsArguments, output: &mut Output) -> Result<Exit, Failu
     Ok(Exit::Done)
 }
 
-/// `garbage` is unknown if the node runs an older release.
-fn show(owner: &ListedOwner, garbage: Option<u64>, output: &mut Output) -> Result<(), Failure> {
+fn show(owner: &ListedOwner, garbage: u64, output: &mut Output) -> Result<(), Failure> {
     let ListedOwner { name, quota, may_share, references, pins, pinned_bytes, uploaded_bytes, .. } = owner;
     let used = pinned_bytes.saturating_add(*uploaded_bytes);
     let limit = quota.map(|quota| format!(" of {}", size::human(quota))).unwrap_or_default();
     let mut parts = vec![name.clone(), format!("{}{limit} used", size::human(used)), format!("{pins} pins")];
     parts.extend((0 < *uploaded_bytes).then(|| format!("{} unpinned", size::human(*uploaded_bytes))));
-    parts.extend(garbage.filter(|bytes| 0 < *bytes).map(|bytes| format!("{} garbage", size::human(bytes))));
+    parts.extend((garbage > 0).then(|| format!("{} garbage", size::human(garbage))));
     parts.extend(may_share.then(|| "may share".to_owned()));
     parts.extend(references.iter().map(|name| format!("ref {}", escaped(name))));
     output.line(parts.join("  "), || {

@@ -267,16 +267,6 @@ async fn change(arguments: PinArguments, change: Change, output: &mut Output) ->
             }),
             Change::Add(options, _) => {
                 let pinned = Tally::new(output.format()).of_pin(&client, cid, pins.add(cid, options)).await;
-                let is_described = !(options.name.is_empty() && options.meta.is_empty());
-                if cid.multihash().is_none()
-                    && is_described
-                    && matches!(pinned, Ok(PinOutcome::AlreadyPinned))
-                    && pins.covering(cid, None).await.is_ok_and(|page| page.pins.is_empty())
-                {
-                    output.warn(format_args!(
-                        "{cid} holds its bytes itself, so no pin keeps the name or the metadata until all members run 0.2.0"
-                    ));
-                }
                 if deadline.is_some() && matches!(pinned, Ok(PinOutcome::AlreadyPinned)) {
                     output.warn(expiry::only_extended(cid));
                 } else if let (Some(deadline), Ok(_)) = (deadline, &pinned) {

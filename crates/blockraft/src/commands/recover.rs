@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use blockraft::recover::{Recovered, Survey, further_checkpoint, is_rolled_back, recover, survey};
 use blockraft_driver::forced_recovery::{Plan, RecoveryRefusal};
 use blockraft_server::MemberNames;
 use blockraft_server::data_dir::NodeFile;
+use blockraft_server::recover::{Recovered, Survey, further_checkpoint, is_rolled_back, recover, survey};
 use blockraft_server::recover::{
     bucket_prefix, data_dir_in, fenced_by, is_rehearsal, lift_fence, mark_as_rehearsal, starts_with_secret,
 };

@@ -486,8 +486,7 @@ A version with missing blocks waits for them, and doesn't displace a complete on
 a kept version makes it the newest. An interrupted deployment can leave a temporary pin of the same
 name, which expires after a day. A site keeps its current version in the same way.
 
-`log` shows the current CID and up to 8 previous ones. A time is `-` if the node that handled the
-change ran a release before 0.4.0, or failed to record it.
+`log` shows the current CID and up to 8 previous ones. A time is `-` if it wasn't recorded.
 
 Prints `CID  name` for ls, the CID for get, one CID per line for log (`CID  time` with --long),
 `CID  name  set|moved|unchanged` for set, `name  keeps N` for keep, `name  deleted|absent` for rm.

@@ -2,12 +2,12 @@
 
 use std::path::{Path, PathBuf};
 
-use blockraft::address;
-use blockraft::data_dir::{DataDir, DataDirError};
-use blockraft::recover::survey;
-use blockraft::whereabouts::{self, Whereabouts};
 use blockraft_client::{ClientConfig, Member};
 use blockraft_input::value;
+use blockraft_server::address;
+use blockraft_server::data_dir::{DataDir, DataDirError};
+use blockraft_server::recover::survey;
+use blockraft_server::whereabouts::{self, Whereabouts};
 use blockraft_transport::PeerAddress;
 use blockraft_types::NodeId;
 use clap::Args;

@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use blockraft::certificates::AuthorityFolder;
-use blockraft::renewal_token::RenewalToken;
+use blockraft_server::certificates::AuthorityFolder;
+use blockraft_server::renewal_token::RenewalToken;
 use blockraft_transport_quic::pki::authority::Validity;
 use blockraft_transport_quic::pki::files::write_secret;
 use blockraft_types::{Incarnation, NodeId};

@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 use std::task::{Context, Waker};
 
 use anyhow::anyhow;
-use blockraft::address;
 use blockraft::serve::{self, Removed, ServeOptions, Serving, WhenMissing};
 use blockraft_input::size;
+use blockraft_server::address;
 use blockraft_server::data_dir::{DataDir, is_empty_folder};
 use blockraft_server::node::swarm::SwarmStatus;
 use blockraft_server::recover::data_dir_in;
@@ -44,7 +44,7 @@ pub(crate) struct ServeArguments {
     #[arg(value_parser = variables::text(|text| Ok(text.to_owned())))]
     name: Option<String>,
     /// The file that `blockraft secret` created, the same for all members
-    #[arg(long, alias = "secret", value_name = "FILE", env = "BLOCKRAFT_SECRET_FILE", requires = "members")]
+    #[arg(long, value_name = "FILE", env = "BLOCKRAFT_SECRET_FILE", requires = "members")]
     secret_file: Option<PathBuf>,
     /// The settings file; by default blockraft.toml in the data directory or on its volume, if present
     #[arg(long, value_name = "FILE", env = "BLOCKRAFT_CONFIG")]

@@ -7,10 +7,10 @@ mod wait;
 use core::time::Duration;
 use std::time::UNIX_EPOCH;
 
-use blockraft::certificates::WARNING_DAYS;
 use blockraft_client::unavailable::{MemberTrouble, Trouble};
 use blockraft_client::{Member, NodeHealth, NodeStatus, PutTimes, StatusError};
 use blockraft_health::{Names, Observations, State, Verdict, catalog_fault, catch_up};
+use blockraft_server::certificates::WARNING_DAYS;
 use blockraft_types::{LogIndex, LostTail, NodeId};
 use blockraft_wire::client::{Connection, GroupStatus, Reserve};
 use clap::Args;
@@ -352,7 +352,7 @@ tolerates, and the next step:
   no quorum  no member that this client reaches knows a leader with a majority of the voters
 Warnings about settings and expiring certificates do not change the verdict.
 
-Columns, as reported by each node (`unknown` if its release is too old):
+Columns, as reported by each node:
   log        the first and last log entry that the node holds
   commit     the last entry that it knows to be committed
   applied    the last entry that it has applied

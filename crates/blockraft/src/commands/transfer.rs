@@ -45,10 +45,7 @@ fn failure(error: &TransferError) -> Failure {
         TransferError::Refused(TransferRefusal::NotAMember(_) | TransferRefusal::NotAVoter(_)) => {
             failure.hint("choose a voter from `blockraft members list`")
         }
-        TransferError::OldRelease { .. } => {
-            failure.hint("stop that node to upgrade it: a leader transfers leadership when it shuts down")
-        }
-        TransferError::Forbidden => failure,
+        TransferError::Forbidden | TransferError::OldRelease { .. } => failure,
         TransferError::Unknown { .. } => Failure { exit: Exit::Unknown, ..failure }.hint(SEE_STATUS),
         _ => failure.hint(SEE_STATUS),
     }

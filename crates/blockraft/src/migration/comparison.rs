@@ -42,11 +42,9 @@ pub(crate) async fn compare(
     pins: &mut PinList,
     output: &Output,
 ) -> Result<Differences, Failure> {
-    let reverse = check_cluster(carrier, pins, output).await?;
-    let mut differences = reverse.unwrap_or_default();
+    let mut differences = check_cluster(carrier, pins, output).await?;
     if carrier.effect == Effect::Move {
         let (equal, lacking) = check_source(carrier.client, pins, output).await?;
-        let scope = if reverse.is_some() { "Compared both sides" } else { "Checked the source's pins" };
         let cure = match lacking {
             0 => "",
             _ if carrier.has_denied_blocks() => {
@@ -54,7 +52,7 @@ pub(crate) async fn compare(
             }
             _ => "; keep the source, and repeat the command",
         };
-        output.remark(format_args!("{scope}: the cluster has {equal} of {} pins{cure}", equal + lacking));
+        output.remark(format_args!("Compared both sides: the cluster has {equal} of {} pins{cure}", equal + lacking));
         differences.lacking = lacking;
     }
     for (count, what, advice) in [
@@ -69,12 +67,8 @@ pub(crate) async fn compare(
     Ok(differences)
 }
 
-/// Looks up each pin of the cluster in the source. `None` if the node is too old to list expiries.
-async fn check_cluster(
-    carrier: &Carrier<'_>,
-    pins: &mut PinList,
-    output: &Output,
-) -> Result<Option<Differences>, Failure> {
+/// Looks up each pin of the cluster in the source.
+async fn check_cluster(carrier: &Carrier<'_>, pins: &mut PinList, output: &Output) -> Result<Differences, Failure> {
     let hasher = RandomState::new();
     let key = |root: &Cid, extent: PinExtent, name: &str| pin_key(&hasher, root, extent, name);
     let mut expiries = Vec::new();
@@ -90,10 +84,7 @@ async fn check_cluster(
 
     let (mut found, mut search) = (Differences::default(), PinSearch::default());
     loop {
-        let page = match carrier.client.pin_set().search(&search).await {
-            Err(GraphError::TooOld { .. } | GraphError::MemberTooOld { .. }) => return Ok(None),
-            page => page.map_err(|error| failure(&error))?,
-        };
+        let page = carrier.client.pin_set().search(&search).await.map_err(|error| failure(&error))?;
         for pin in page.pins.iter().filter(|pin| pin.reference.is_none()) {
             let place = expiries.binary_search_by_key(&key(&pin.cid, pin.extent, &pin.name), |(key, _)| *key);
             let ours = pin.expires.unwrap_or(NEVER);
@@ -114,7 +105,7 @@ async fn check_cluster(
         }
         search.after = page.next;
         if search.after.is_none() {
-            return Ok(Some(found));
+            return Ok(found);
         }
     }
 }
@@ -164,10 +155,7 @@ impl OwnedPins {
         }
         let mut search = PinSearch::default();
         loop {
-            let page = match client.pin_set().search(&search).await {
-                Err(GraphError::TooOld { .. } | GraphError::MemberTooOld { .. }) => return Ok(found),
-                page => page.map_err(|error| failure(&error))?,
-            };
+            let page = client.pin_set().search(&search).await.map_err(|error| failure(&error))?;
             for pin in &page.pins {
                 let key = pin_key(&found.hasher, &pin.cid, pin.extent, &pin.name);
                 *found.pins.entry(key).or_insert(true) &= pin.owner.is_some();

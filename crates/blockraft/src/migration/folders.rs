@@ -169,9 +169,9 @@ fn reason_of(error: &GraphError) -> String {
     }
 }
 
-/// Whether the client lacks the right to change the folders, or a member is too old for them.
+/// Whether the client lacks the right to change the folders.
 pub(super) const fn is_barring(error: &GraphError) -> bool {
-    matches!(error, GraphError::MemberTooOld { .. } | GraphError::TooOld { .. } | GraphError::Refused { .. })
+    matches!(error, GraphError::Refused { .. })
 }
 
 /// Whether the reference has moved. Otherwise the leader releases the pin, or has done so too early.

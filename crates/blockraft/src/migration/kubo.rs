@@ -249,9 +249,6 @@ impl Move<'_> {
                 Err(error @ (GraphError::Unavailable(_) | GraphError::Unknown { .. })) => {
                     return Err(failure(&error).into());
                 }
-                Err(error @ (GraphError::TooOld { .. } | GraphError::MemberTooOld { .. })) if pin.line.is_some() => {
-                    return Err(failure(&error).hint("a pinset needs release 0.3.0 on all members").into());
-                }
                 Err(error) => return Ok(Outcome::Failed(causes(&error))),
             };
             let is_wanted = |cid: &&Cid| cid.multihash().is_some_and(|name| !self.carrier.is_left_out(name));
@@ -278,7 +275,7 @@ impl Move<'_> {
         let fate = effect.choose("stayed behind", "would stay behind");
         counts.paths_left = (failed.len() + usize::from(barred.is_some())) as u64;
         if let Some(error) = barred {
-            let cure = "repeat the command as the client admin, with release 0.2.0 on all members";
+            let cure = "repeat the command as the client admin";
             output.warn(format_args!("the files of `ipfs files` {fate}: {}; {cure}", causes(&error)));
             return Ok(Exit::Done);
         }

@@ -6,9 +6,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant, SystemTime};
 
-use blockraft::certificates::AuthorityFolder;
-use blockraft::data_dir::NodeFile;
 use blockraft_client::ClientConfig;
+use blockraft_server::certificates::AuthorityFolder;
+use blockraft_server::data_dir::NodeFile;
 use blockraft_transport_quic::pki::authority::Validity;
 use blockraft_transport_quic::{Authority, Subject};
 use serde_json::{Value, json};

@@ -48,7 +48,7 @@ fn check_tries_settings_and_their_files_beside_a_running_node() {
         assert!(found == code && said.contains(words) && !said.contains("HTTP_GATEWAY"), "{said}");
     }
     assert_eq!(run(node.folder(), "secret --out other", &[]).0, 0);
-    let line = "config check --data blockraft-data --secret other --name a --members a=127.0.0.1:1";
+    let line = "config check --data blockraft-data --secret-file other --name a --members a=127.0.0.1:1";
     assert!(run(node.folder(), line, &[]).1.contains("belongs to cluster"));
     assert_eq!(run(node.folder(), "ls", &[("CLIENT", "\"blockraft-data/client\" \r")]).0, 0);
 }
@@ -81,7 +81,7 @@ fn a_secret_in_the_wrong_place_is_never_printed() {
         assert!(!said.contains(key) && said.contains(name), "{said}");
         assert!(!run(folder.path(), "serve --help", &[(name, &secret)]).1.contains(key));
     }
-    for flag in ["--secret", "--listen", "--"] {
+    for flag in ["--secret-file", "--listen", "--"] {
         let output = program(folder.path()).args(["serve", flag, &secret]).output().unwrap();
         assert!(output.status.code() == Some(2) && !String::from_utf8_lossy(&output.stderr).contains(key), "{flag}");
     }

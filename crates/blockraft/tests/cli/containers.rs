@@ -5,7 +5,7 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::{fs, thread};
 
-use blockraft::data_dir::{DataDir, NodeFile};
+use blockraft_server::data_dir::{DataDir, NodeFile};
 use blockraft_server::recover::data_dir_in;
 use serde_json::{Value, json};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};

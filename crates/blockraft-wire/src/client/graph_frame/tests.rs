@@ -39,13 +39,9 @@ const AT: Position = Position { term: Term(3), index: LogIndex(70) };
 #[test]
 fn requests_are_read_by_their_own_type_alone() {
     let import = ImportId { opened: LogIndex(7), number: 2 };
-    let (root, extent) = (vertex(1), PinExtent::Recursive);
+    let root = vertex(1);
     let operations = [
-        GraphOperation::OpenImport,
         GraphOperation::KeepImport { import },
-        GraphOperation::EndImport { import },
-        GraphOperation::Pin { root, extent },
-        GraphOperation::Unpin { root, extent },
         GraphOperation::Pins { after: Some(root.multihash) },
         GraphOperation::Collect { after: None, limit: 9, purpose: CollectPurpose::Preview },
         GraphOperation::Reference { name: "site".to_owned(), consistency: Consistency::Confirmed },
@@ -55,10 +51,6 @@ fn requests_are_read_by_their_own_type_alone() {
             limit: 9,
             consistency: Consistency::Local,
         },
-        GraphOperation::ChangeReference(change("site")),
-        GraphOperation::Publish { import, change: change("site") },
-        GraphOperation::PinNamed { root, extent, name: "backup".to_owned() },
-        GraphOperation::UnpinNamed { root, extent, name: None },
         GraphOperation::NamedPins { after: Some(PinId { opened: LogIndex(7), number: 2 }) },
         GraphOperation::Survey { after: Some(root.multihash), limit: 9 },
     ];
@@ -239,7 +231,11 @@ fn answers_over_their_limits_are_not_written() {
 
 #[test]
 fn a_longer_name_than_a_reference_may_have_is_not_written() {
-    let request = |name: &str| GraphRequest { position: AT, operation: GraphOperation::ChangeReference(change(name)) };
+    let turn = Turns::new(SessionId { opened: LogIndex(3), number: 0 }).turn(Sequence(9));
+    let request = |name: &str| {
+        let change = Box::new(GraphChange::ChangeReference(change(name)));
+        GraphRequest { position: AT, operation: GraphOperation::InSession { turn, change } }
+    };
     request(&"n".repeat(NAME_BYTES_MAX)).encode().unwrap();
     request(&"n".repeat(NAME_BYTES_MAX + 1)).encode().unwrap_err();
 }
@@ -247,13 +243,36 @@ fn a_longer_name_than_a_reference_may_have_is_not_written() {
 #[test]
 fn requests_and_answers_keep_the_numbers_of_their_kinds() {
     // The number stands behind the number of the graph operations: a new variant in between would change them.
-    let operation = postcard::to_vec(&GraphOperation::ChangeReference(change("a"))).unwrap();
+    let operation = postcard::to_vec(&GraphOperation::RetiredChangeReference(change("a"))).unwrap();
     let answer = postcard::to_vec(&GraphAnswer::ReferenceDiffers).unwrap();
     assert_eq!((operation.first(), answer.as_slice()), (Some(&9), &[15][..]));
 }
 
 #[test]
-fn the_refusal_of_an_older_node_is_read() {
+fn retired_requests_are_recognised_in_the_bytes_of_release_0_1() {
+    let root = postcard::to_vec(&vertex(1)).unwrap();
+    let about_root = |kind: u8, rest: &[u8]| [&[kind][..], &root, rest].concat();
+    let retired = [
+        vec![0],
+        vec![2, 7, 2],
+        about_root(3, &[1]),
+        about_root(4, &[1]),
+        vec![9, 1, b'r', 0, 0],
+        vec![10, 7, 2, 1, b'r', 0, 0],
+        about_root(11, &[1, 1, b'n']),
+        about_root(12, &[1, 1, 1, b'n']),
+        about_root(16, &[1, 1, b'n', 1, 1, b'k', 1, b'v']),
+    ];
+    for bytes in retired {
+        let (operation, rest): (GraphOperation, _) = postcard::take_from_bytes(&bytes).unwrap();
+        assert!(operation.is_retired() && rest.is_empty(), "{operation:?}");
+    }
+    let kept: GraphOperation = postcard::from_bytes(&[1, 7, 2]).unwrap();
+    assert!(!kept.is_retired(), "{kept:?}");
+}
+
+#[test]
+fn the_refusal_of_an_unknown_request_is_read() {
     let refusal = Refusal::GiveUp { reason: GiveUpReason::Malformed };
     let (head, tail) = Response::Refused(refusal).encode().unwrap().into_parts();
     assert_eq!(GraphResponse::decode_parts(head, tail).unwrap(), GraphResponse::Refused(refusal));

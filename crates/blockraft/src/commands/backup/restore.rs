@@ -3,10 +3,10 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use blockraft::address;
 use blockraft_backup::{BackupError, OnLack, Search};
 use blockraft_blocks::Cid;
 use blockraft_input::shown::escaped;
+use blockraft_server::address;
 use blockraft_server::backup::{RestoreOptions, Restored, Takeover, restore, s3_opener};
 use blockraft_server::data_dir::DataDirError;
 use blockraft_server::init::InitError;
@@ -42,7 +42,7 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "DIR", group = "into", conflicts_with_all = ["node", "timeout"], value_parser = typed::path())]
     data: Option<PathBuf>,
     /// The address at which clients and future members reach the new node [default: 127.0.0.1:4001]
-    #[arg(long, alias = "listen", value_name = "HOST:PORT", value_parser = address::parse, conflicts_with = "root")]
+    #[arg(long, value_name = "HOST:PORT", value_parser = address::parse, conflicts_with = "root")]
     address: Option<PeerAddress>,
     /// Also restore access tokens, including any that were revoked after the backup
     #[arg(long, conflicts_with = "root")]

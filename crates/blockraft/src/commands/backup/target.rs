@@ -248,7 +248,7 @@ fn read_keys(file: &Path, output: &Output) -> Result<Vec<EncryptionKey>, Failure
     };
     let text = File::open(file).and_then(|file| blockraft_input::text::read(file, KEY_FILE_BYTES_MAX));
     let keys = EncryptionKey::parse_all(&text.map_err(|error| failed(&error))?).map_err(|error| failed(&error))?;
-    // Earlier releases accepted any mode, so a refusal would stop scheduled backups. A pipe can be read only once.
+    // Only a warning, since a refusal would stop scheduled backups. A pipe can be read only once.
     if file.metadata().is_ok_and(|found| found.is_file())
         && let Err(error @ ReadSecretError::Exposed { .. }) = read_secret(file)
     {

@@ -13,11 +13,7 @@ pub(super) async fn ask(
     attempt: &str,
     operation: &BucketOperation,
 ) -> Result<(NodeId, BucketStatus), Failure> {
-    let mut asked = client.bucket(operation).await;
-    if let (Err(BucketError::OldRelease { .. }), BucketOperation::MoveIfFound(address)) = (&asked, operation) {
-        // Such a node checks the address only during the pause, and its error says so.
-        asked = client.bucket(&BucketOperation::Move(address.clone())).await;
-    }
+    let asked = client.bucket(operation).await;
     let may_be_lost = matches!(asked, Err(BucketError::Failed { .. }))
         && matches!(operation, BucketOperation::Attach(_) | BucketOperation::Move(_) | BucketOperation::MoveIfFound(_))
         && client

@@ -5,9 +5,9 @@ use std::fs::{self, File, TryLockError};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::path::{Path, PathBuf};
 
-use blockraft::init;
 use blockraft_server::Server;
 use blockraft_server::data_dir::DataDir;
+use blockraft_server::init;
 
 use crate::exit::{Exit, Failure};
 use crate::local_http::{API_PORT, GATEWAY_PORT, HttpPorts, PortArguments, successive};

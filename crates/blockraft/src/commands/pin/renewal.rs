@@ -34,10 +34,7 @@ pub(super) async fn renew_overdue(
         if pin.name.is_empty() {
             let mut edit = PinEdit::default();
             (edit.id, edit.expires) = (pin.id.clone(), Some(time));
-            match owned.edit(&pin.cid, &options, &edit).await {
-                Err(GraphError::TooOld { .. } | GraphError::MemberTooOld { .. }) => {}
-                existed => return Ok((existed?, pin)),
-            }
+            return Ok((owned.edit(&pin.cid, &options, &edit).await?, pin));
         }
         Ok((owned.expiring(time).set_expiry(&pin.cid, &options).await?, pin))
     });

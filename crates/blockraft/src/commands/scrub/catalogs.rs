@@ -85,12 +85,10 @@ fn has_recount(audit: &CatalogAudit) -> bool {
 }
 
 impl Catalogs {
-    /// Whether all was checked and found right. A plain scrub passes during an upgrade, when no comparison is possible.
+    /// Whether all was checked and found right.
     pub(super) fn is_sound(&self) -> bool {
-        match &self.audit {
-            Ok(audit) => audit.alarm.is_none() && audit.members.iter().all(|(node, _)| self.state(*node) == EQUAL),
-            Err(error) => matches!(error, InspectError::OldRelease) && self.scope == AuditScope::Digests,
-        }
+        let is_equal = |audit: &CatalogAudit| audit.members.iter().all(|(node, _)| self.state(*node) == EQUAL);
+        self.audit.as_ref().is_ok_and(|audit| audit.alarm.is_none() && is_equal(audit))
     }
 
     pub(super) fn object(&self, node: NodeId) -> Value {
@@ -132,10 +130,7 @@ impl Catalogs {
 
     /// The digest and the faults of a member, or why it wasn't compared.
     fn read(&self, node: NodeId) -> Result<(String, Option<u64>), String> {
-        let audit = self.audit.as_ref().map_err(|error| match error {
-            InspectError::OldRelease => "not all members are known to run this release; finish the upgrade".to_owned(),
-            error => error.to_string(),
-        })?;
+        let audit = self.audit.as_ref().map_err(ToString::to_string)?;
         let cause = match audit.members.iter().find(|(member, _)| *member == node).map(|(_, finding)| *finding) {
             Some(AuditFinding::Read { faults: None, .. }) if self.scope == AuditScope::Holds => {
                 "another comparison took the place of the recount; scrub again"

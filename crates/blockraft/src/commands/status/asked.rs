@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use blockraft_client::reports::observe;
 use blockraft_client::status::furthest;
-use blockraft_client::{BucketPhase, BucketStatus, Client, GraphError, PutTimes};
+use blockraft_client::{BucketPhase, BucketStatus, Client, PutTimes};
 use blockraft_health::{Names, Observations};
 use blockraft_server::cluster_settings::{differences, is_pin_expiry_paused, token_bypass};
 use blockraft_server::recorded_names;
@@ -60,8 +60,6 @@ pub(crate) async fn ask(connection: &ConnectionArguments) -> Result<Heard, Failu
     let is_expiry_paused = matches!(paused, Ok(Ok(true)));
     let differences = match compared {
         Ok(Ok(differences)) => differences,
-        // Members without references have recorded nothing.
-        Ok(Err(GraphError::TooOld { .. } | GraphError::MemberTooOld { .. })) => Vec::new(),
         Ok(Err(_)) | Err(_) => vec!["the members' settings weren't compared: ask again".to_owned()],
     };
     client.close().await;

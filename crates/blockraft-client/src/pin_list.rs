@@ -1,0 +1,104 @@
+//! The listing of all pins.
+
+use std::collections::VecDeque;
+
+use blockraft_blocks::{Cid, Multihash};
+use blockraft_wire::client::graph::{self, Pin, PinExtent, PinId};
+use blockraft_wire::client::{GraphAnswer, GraphOperation};
+
+use crate::client::Client;
+use crate::pin_set::PinSet;
+use crate::pins::GraphError;
+use crate::pool::Answered;
+
+/// A listing of all pins: first the complete pins without a name, then the others by age.
+#[derive(Debug)]
+pub struct PinList {
+    client: Client,
+    found: VecDeque<graph::NamedPin>,
+    next: NextPage,
+}
+
+/// A pin in a listing.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NamedPin {
+    /// The root.
+    pub root: Cid,
+    /// How much the pin covers.
+    pub extent: PinExtent,
+    /// The name; empty for a pin without a name.
+    pub name: String,
+    /// Whether the pin covers all its blocks. Blocks that aren't covered yet may be absent or collected.
+    pub is_complete: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum NextPage {
+    Nameless { after: Option<Multihash> },
+    Named { after: Option<PinId> },
+    End,
+}
+
+impl PinSet {
+    /// Lists all pins. Roots have version 1, and pins that differ only in the spelling of their root appear once.
+    #[must_use]
+    pub fn list(&self) -> PinList {
+        PinList { client: self.client.clone(), found: VecDeque::new(), next: NextPage::Nameless { after: None } }
+    }
+}
+
+impl PinList {
+    /// Skips the complete pins without a name, whose listing reads all blocks with links.
+    #[must_use]
+    pub fn without_nameless(mut self) -> Self {
+        self.found.retain(|pin| !(pin.name.is_empty() && pin.is_complete));
+        if let NextPage::Nameless { .. } = self.next {
+            self.next = NextPage::Named { after: None };
+        }
+        self
+    }
+
+    /// The next pin; `None` at the end.
+    ///
+    /// # Errors
+    ///
+    /// [`GraphError`]; a further call continues where the error occurred.
+    pub async fn next(&mut self) -> Result<Option<NamedPin>, GraphError> {
+        loop {
+            if let Some(pin) = self.found.front() {
+                let root = self.client.pinned_cid(pin.root).await?;
+                let named =
+                    |graph::NamedPin { extent, name, is_complete, .. }| NamedPin { root, extent, name, is_complete };
+                return Ok(self.found.pop_front().map(named));
+            }
+            self.next = match self.next {
+                NextPage::Nameless { after } => self.read_nameless(after).await?,
+                NextPage::Named { after } => self.read_named(after).await?,
+                NextPage::End => return Ok(None),
+            };
+        }
+    }
+
+    async fn read_nameless(&mut self, after: Option<Multihash>) -> Result<NextPage, GraphError> {
+        match self.client.ask_graph(GraphOperation::Pins { after }).await? {
+            // A listing that doesn't advance would never end.
+            Answered { answer: GraphAnswer::Pins { pins, next }, .. } if next.is_none() || after < next => {
+                let nameless =
+                    |Pin { root, extent }| graph::NamedPin { root, extent, name: String::new(), is_complete: true };
+                self.found.extend(pins.into_iter().map(nameless));
+                Ok(if next.is_some() { NextPage::Nameless { after: next } } else { NextPage::Named { after: None } })
+            }
+            Answered { node, .. } => Err(GraphError::Unexpected { node }),
+        }
+    }
+
+    async fn read_named(&mut self, after: Option<PinId>) -> Result<NextPage, GraphError> {
+        match self.client.ask_graph(GraphOperation::NamedPins { after }).await? {
+            Answered { answer: GraphAnswer::NamedPins { pins, next }, .. } if next.is_none() || after < next => {
+                self.found.extend(pins);
+                Ok(if next.is_some() { NextPage::Named { after: next } } else { NextPage::End })
+            }
+            Answered { node, .. } => Err(GraphError::Unexpected { node }),
+        }
+    }
+}
