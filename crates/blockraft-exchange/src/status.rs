@@ -5,9 +5,6 @@ use blockraft_types::{LogIndex, NodeId};
 use crate::config::Config;
 use crate::debt::Debt;
 
-/// The released name of [`SnapshotImportStatus`].
-pub use self::SnapshotImportStatus as ImportStatus;
-
 /// Current counts and bytes, with their limits.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Status {

@@ -30,10 +30,6 @@ pub enum Reach {
     Only(NodeId),
 }
 
-/// The name of the first release.
-#[doc(hidden)]
-pub use self::RecordedClient as Session;
-
 /// A client whose operations are recorded.
 #[derive(Debug)]
 pub struct RecordedClient {

@@ -6,8 +6,11 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result};
 use blockraft_history::commands::{Cluster, HistoryCommand};
+use blockraft_history::recorded_client;
+use blockraft_history::report::Event;
+use blockraft_history::workload::{self, WorkloadOptions};
 use blockraft_load::car::Leaves;
 use blockraft_load::crowd::Manner;
 use blockraft_load::kind::Kind;
@@ -15,12 +18,8 @@ use blockraft_load::line::LineOptions;
 use blockraft_load::measure::{LoadOptions, Preparation};
 use blockraft_load::pins::PinOptions;
 use blockraft_load::relay::{Relay, Route};
-use blockraft_load::report::Event;
 use blockraft_load::target::Target;
-use blockraft_load::workload::WorkloadOptions;
-use blockraft_load::{
-    car, crowd, damage, dataset, floors, measure, pins, recorded_client, turnover, uploads, workload,
-};
+use blockraft_load::{car, crowd, damage, dataset, floors, measure, pins, turnover, uploads};
 use clap::{Args, Parser, Subcommand};
 
 /// Drive a blockraft cluster, record its answers, and judge them.
@@ -50,12 +49,6 @@ enum Command {
         fresh_bytes_max: u64,
         #[arg(long)]
         history: PathBuf,
-    },
-    /// Names the replacement of the former commands for file histories
-    #[command(hide = true, aliases = ["files", "files-verify"])]
-    FilesCheck {
-        #[arg(allow_hyphen_values = true)]
-        _arguments: Vec<String>,
     },
     /// Put blocks as fast as possible
     Writes {
@@ -255,10 +248,6 @@ impl Cli {
                 let options = WorkloadOptions { seed, clients, time, fresh_bytes_max, history };
                 workload::run(recorded_client::load(&cluster.dir)?, options).await
             }
-            Command::FilesCheck { .. } => bail!(
-                "`cargo xtask cluster --files` now checks files, pins and references while it runs, and records no \
-                 history file. To check a history from release 0.6.0 or earlier, use that release's `blockraft-load`"
-            ),
             Command::Writes { whom, load, premade_bytes, warm_up } => {
                 let preparation = Preparation { premade_bytes, warms_up: warm_up };
                 measure::run_prepared(whom.target()?, Kind::Put, load.options(), preparation).await
