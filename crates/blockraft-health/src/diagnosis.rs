@@ -4,7 +4,7 @@ use core::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use blockraft_types::{NodeId, Role};
-use blockraft_wire::client::{BucketMember, CatalogAlarm, GroupStatus, MemberKind, MemberReport, Reserve, StoreHealth};
+use blockraft_wire::client::{BucketMember, CatalogAlarm, GroupStatus, MemberKind, MemberReport, StoreHealth};
 
 use crate::observation::{ClockOffset, NoReport, Observations};
 use crate::problem::{Problem, ProblemKind};

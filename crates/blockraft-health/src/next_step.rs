@@ -3,7 +3,7 @@
 use core::fmt;
 
 use blockraft_types::NodeId;
-use blockraft_wire::client::{CatalogAlarm, GroupStatus, MemberReport};
+use blockraft_wire::client::{CatalogAlarm, GroupStatus};
 
 use crate::diagnosis::address_of;
 use crate::names::Names;

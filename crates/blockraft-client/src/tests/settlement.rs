@@ -4,14 +4,12 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use blockraft_blocks::{Block, HashCode};
-use blockraft_wire::client::{
-    Answer, GiveUpReason, Operation, PutOutcome, Refusal, Request, Response, RetryLaterReason,
-};
+use blockraft_wire::client::{GiveUpReason, Operation, PutOutcome, Refusal, Request, Response, RetryLaterReason};
 use futures::future::join_all;
 use tokio::time::Instant;
 
 use crate::put::{OnUnknown, PutError};
-use crate::tests::scripted::{Cluster, Reply, answered, honest};
+use crate::tests::scripted::{Cluster, Reply, honest};
 
 const FULL: Refusal = Refusal::RetryLater { reason: RetryLaterReason::DiskFull };
 const TAKEN: Refusal = Refusal::GiveUp { reason: GiveUpReason::SessionExpired };

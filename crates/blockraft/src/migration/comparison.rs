@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
 
 use blockraft_blocks::Cid;
-use blockraft_client::{Client, CoveringPin, GraphError, PinExtent, PinOptions, PinSearch};
+use blockraft_client::{Client, CoveringPin, PinExtent, PinOptions, PinSearch};
 use blockraft_input::shown::escaped;
 use futures::{StreamExt, TryStreamExt, stream};
 
