@@ -6,7 +6,6 @@ mod bare;
 mod deny;
 pub(crate) mod dependents;
 mod features;
-mod oldest_rust;
 mod package;
 mod platforms;
 mod providers;

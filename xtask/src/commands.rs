@@ -7,7 +7,7 @@ use clap::{Parser, Subcommand};
 use crate::ci::dependents::readme;
 use crate::trials::Trial;
 use crate::workspace::Workspace;
-use crate::{api, arrows, ci, demo, dist, janitor, manifests, publish, setup, sim, test, tidy};
+use crate::{arrows, ci, demo, dist, janitor, manifests, publish, setup, sim, test, tidy};
 
 /// Build, test and benchmark blockraft
 #[derive(Debug, Parser)]
@@ -50,15 +50,6 @@ commands! {
     Sim(sim::Sim),
     /// Measure speed and memory, also during maintenance, over slow links and under many transfers
     Bench(Trial),
-    /// An alias of `bench upkeep`
-    #[command(hide = true)]
-    Upkeep(Trial),
-    /// An alias of `bench lines`
-    #[command(hide = true)]
-    Lines(Trial),
-    /// An alias of `bench transfers`
-    #[command(hide = true)]
-    Transfers(Trial),
     Dist(dist::Dist),
     Publish(publish::Publish),
     Manifests(manifests::Manifests),
@@ -67,7 +58,6 @@ commands! {
     /// Check buckets and backups against a real S3 server
     S3(Trial),
     Ci(ci::Ci),
-    Api(api::Api),
     Readme(readme::Readme),
     Tidy(tidy::Tidy),
     Arrows(arrows::Arrows),

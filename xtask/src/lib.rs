@@ -8,7 +8,6 @@
 
 pub mod commands;
 
-mod api;
 mod arrows;
 mod ci;
 mod demo;

@@ -36,10 +36,6 @@ pub(crate) struct Test {
     #[arg(long, requires = "rest")]
     few_seeds: bool,
 
-    /// The same as the default
-    #[arg(long, hide = true, conflicts_with_all = ["full", "rest"])]
-    quick: bool,
-
     /// The timeout for building and running, in minutes; none by default
     #[arg(long)]
     minutes: Option<u64>,

@@ -34,7 +34,6 @@ pub struct Member {
     /// The crates of the workspace that a registry must have first: all dependencies with a version.
     pub registry_needs: BTreeSet<String>,
     pub features: Vec<String>,
-    pub rust_version: Option<String>,
 }
 
 impl Workspace {
@@ -128,7 +127,6 @@ struct Package {
     manifest_path: PathBuf,
     description: Option<String>,
     publish: Option<Vec<String>>,
-    rust_version: Option<String>,
     #[serde(default)]
     metadata: serde_json::Value,
     dependencies: Vec<Dependency>,
@@ -160,7 +158,6 @@ fn parse_members(text: &str) -> Result<Vec<Member>> {
                 tests_need: BTreeSet::new(),
                 registry_needs: BTreeSet::new(),
                 features: package.features.into_keys().collect(),
-                rust_version: package.rust_version,
             };
             for dependency in package.dependencies.into_iter().filter(|dependency| dependency.path.is_some()) {
                 if dependency.req.is_some_and(|versions| versions != "*") {

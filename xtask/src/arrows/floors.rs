@@ -102,7 +102,6 @@ mod tests {
             tests_need: tests_need.iter().map(ToString::to_string).collect(),
             registry_needs: std::collections::BTreeSet::new(),
             features: Vec::new(),
-            rust_version: None,
         }
     }
 

@@ -21,11 +21,11 @@ pub(crate) fn check(workspace: &Workspace) -> Result<()> {
         process::script(stub.clone(), C_STUB)?;
     }
     let mut cargo = workspace.cargo();
-    if let Some(toolchain) = toolchain {
-        cargo.env("RUSTC", toolchain.join("bin/rustc"));
-    }
     cargo.env("RUSTC_WORKSPACE_WRAPPER", "").env("RUSTFLAGS", "-D warnings");
     cargo.args(["check", "--locked", "--keep-going", "--all-targets", "--target-dir"]).arg(&directory);
+    if let Some(toolchain) = toolchain {
+        cargo.env("RUSTC", toolchain.join("bin/rustc")).arg("--ignore-rust-version");
+    }
     for target in TARGETS {
         // blake3 reads only this spelling, and otherwise needs Microsoft's assembler.
         let suffix = target.replace('-', "_");
@@ -60,7 +60,7 @@ fn install() -> Result<PathBuf> {
 
 const TARGETS: [&str; 2] = ["x86_64-pc-windows-msvc", "aarch64-apple-darwin"];
 
-/// conda-forge lacks the standard library for macOS in the version of `rust-toolchain.toml`.
+/// The newest release for which conda-forge has both standard libraries. It is older than our `rust-version`.
 const CONDA_RUST: &str = "1.96.0";
 
 /// The crates of the library that need no RocksDB.

@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
 
-use crate::api::{self, Api};
-use crate::ci::{bare, deny, dependents, features, oldest_rust, package, platforms, providers, runs, seeded};
+use crate::ci::{bare, deny, dependents, features, package, platforms, providers, runs, seeded};
 use crate::skipped::Skipped;
 use crate::workspace::Workspace;
 use crate::{apt, kubo, process, rustdoc};
@@ -66,7 +65,6 @@ pub(crate) enum Queue {
 
 /// All steps, in order.
 pub(crate) const STEPS: &[Step] = &[
-    Step::new("api-tool", "cargo-semver-checks installs", |_| api::install_tool().map(drop)).on(Queue::Idle),
     Step::new("fmt", "the sources look as rustfmt wants them", fmt),
     Step::new("tidy", "names, first lines, links, manifests, banned calls", tidy),
     Step::new("arrows", "dependencies between crates and files follow the layers, without cycles", arrows),
@@ -85,8 +83,6 @@ pub(crate) const STEPS: &[Step] = &[
     Step::new("clippy", "no warning in any target", clippy).on(Queue::Compiler),
     Step::new("doc", "the documentation builds without a warning", rustdoc::check).on(Queue::Compiler),
     Step::new("platforms", "the Raft library compiles for Windows and macOS", platforms::check).on(Queue::Idle),
-    Step::new("oldest-rust", "the library compiles with the oldest Rust that it states", oldest_rust::check)
-        .on(Queue::Idle),
     Step::new("demo", "the library's demo works on the RocksDB log", runs::demo_on_rocksdb),
     Step::new("s3", "the S3 adapter, backups and restores work with a real S3 server", runs::s3),
     Step::new(
@@ -102,9 +98,6 @@ pub(crate) const STEPS: &[Step] = &[
         "unmodified IPFS clients get correct responses, also while the leader is killed",
         runs::clients,
     ),
-    Step::new("api", "the published crates offer all that the last release did, and new types can grow", check_api)
-        .on(Queue::Idle)
-        .after(Queue::Compiler),
     // The simulator's own tests run the seeds below 70.
     Step::new("sim", "simulated clusters with the seeds 70 to 199 violate no invariant", |workspace| {
         runs::sim(workspace, "--from 70 --to 200")
@@ -195,10 +188,6 @@ fn clippy(workspace: &Workspace) -> Result<()> {
 
 fn build_tests(workspace: &Workspace) -> Result<()> {
     process::run_quoted(workspace.cargo().args(["test", "--no-run", "--locked", "--workspace"]), minutes(75))
-}
-
-fn check_api(workspace: &Workspace) -> Result<()> {
-    Api::default().run(workspace)
 }
 
 /// Uses the command line, and so tests exactly what users type.

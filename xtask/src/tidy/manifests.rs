@@ -1,22 +1,42 @@
-//! Checks the manifest of each crate: description, floor, shared lints, no features, and exact versions of our crates.
+//! Checks the manifest of each crate: description, floor, shared lints, no features, and the versions of Rust and of our crates.
 
 use crate::tidy::finding::Finding;
 use crate::tidy::tree::Tree;
 use crate::workspace::Member;
 
 pub(crate) fn check(tree: &Tree) -> Vec<Finding> {
-    tree.members.iter().flat_map(|member| of_member(tree, member)).chain(inexact_versions(tree)).collect()
+    let of_members = tree.members.iter().flat_map(|member| of_member(tree, member));
+    of_members.chain(inexact_versions(tree)).chain(untested_rust_versions(tree)).collect()
 }
 
 /// Our crates use each other's hidden items, which any release may change. So cargo must never mix two releases.
 fn inexact_versions(tree: &Tree) -> Vec<Finding> {
     let is_inexact =
         |line: &str| line.starts_with("blockraft") && line.contains("version = \"") && !line.contains("version = \"=");
+    find_lines(tree, is_inexact, "a crate of ours in a range of versions", "begin the version with `=`")
+}
+
+/// CI uses only the pinned toolchain, so every workspace must require its minor version.
+fn untested_rust_versions(tree: &Tree) -> Vec<Finding> {
+    let toolchain = tree.file("rust-toolchain.toml").map(|file| file.text.as_str()).unwrap_or_default();
+    let is_untested = |line: &str| {
+        let version = line.strip_prefix("rust-version = \"").and_then(|rest| rest.split('"').next());
+        version.is_some_and(|version| !toolchain.contains(&format!("channel = \"{version}.")))
+    };
+    find_lines(
+        tree,
+        is_untested,
+        "CI doesn't test this `rust-version`",
+        "state the minor version of rust-toolchain.toml",
+    )
+}
+
+/// A finding for each line of a manifest that `is_wrong`.
+fn find_lines(tree: &Tree, is_wrong: impl Fn(&str) -> bool, what: &str, fix: &'static str) -> Vec<Finding> {
     let mut findings = Vec::new();
     for file in tree.files.iter().filter(|file| file.name() == "Cargo.toml") {
-        findings.extend((1..).zip(file.text.lines()).filter(|(_, line)| is_inexact(line)).map(|(number, _)| {
-            Finding::at_line(&file.path, number, "a crate of ours in a range of versions", "begin the version with `=`")
-        }));
+        let wrong = file.lines().filter(|(_, line)| is_wrong(line));
+        findings.extend(wrong.map(|(number, _)| Finding::at_line(&file.path, number, what, fix)));
     }
     findings
 }
@@ -38,21 +58,13 @@ fn of_member(tree: &Tree, member: &Member) -> Vec<Finding> {
         "the workspace's lints don't apply",
         "add `[lints]` with `workspace = true`",
     );
-    for key in ["version", "edition", "license"] {
+    for key in ["version", "edition", "rust-version", "license"] {
         expect(
             inherits(text, "[package]", &format!("{key}.workspace = true")),
             &format!("`{key}` is its own"),
             "inherit it: `key.workspace = true`",
         );
     }
-    let toolchain = tree.file("rust-toolchain.toml").map(|file| file.text.as_str()).unwrap_or_default();
-    let is_pinned = |version: &String| toolchain.contains(&format!("channel = \"{version}."));
-    expect(
-        inherits(text, "[package]", "rust-version.workspace = true")
-            || member.rust_version.as_ref().is_some_and(is_pinned),
-        "no CI step checks its `rust-version`",
-        "inherit it in a library crate that needs no RocksDB; elsewhere state the version of rust-toolchain.toml",
-    );
     let features: &[&str] =
         if member.name == "blockraft-transport-quic" { &["aws-lc-rs", "default", "ring"] } else { &[] };
     expect(member.features == features, "it has features of its own", "make what can be swapped a crate");
@@ -80,6 +92,8 @@ mod tests {
         rust-version.workspace = true\nlicense.workspace = true\n\n\
         [lints]\nworkspace = true\n";
 
+    const TOOLCHAIN: (&str, &str) = ("rust-toolchain.toml", "channel = \"1.100.1\"");
+
     fn tree(manifest: &str) -> Tree {
         Tree::of_files(&[("crates/a/Cargo.toml", manifest)]).with_member("a", 1)
     }
@@ -98,15 +112,21 @@ mod tests {
     }
 
     #[test]
-    fn a_rust_version_of_its_own_is_that_of_the_toolchain() {
-        let findings = |version: &str| {
-            let manifest = WHOLE.replace("rust-version.workspace = true\n", "");
-            let files = [("crates/a/Cargo.toml", manifest.as_str()), ("rust-toolchain.toml", "channel = \"1.95.0\"")];
-            let mut tree = Tree::of_files(&files).with_member("a", 1);
-            tree.members[0].rust_version = Some(version.to_owned());
-            check(&tree).len()
-        };
-        assert_eq!(["1.95", "1.93", "1.9"].map(findings), [0, 1, 1]);
+    fn a_crate_must_inherit_the_rust_version() {
+        let manifest = WHOLE.replace("rust-version.workspace = true", "rust-version = \"1.100\"");
+        let files = [("crates/a/Cargo.toml", manifest.as_str()), TOOLCHAIN];
+        let findings = check(&Tree::of_files(&files).with_member("a", 1));
+        assert_eq!(Vec::from_iter(findings.iter().map(|finding| &finding.what)), ["`rust-version` is its own"]);
+    }
+
+    #[test]
+    fn every_workspace_requires_the_minor_version_of_the_toolchain() {
+        for path in ["Cargo.toml", "tests/other/Cargo.toml"] {
+            let findings = |version: &str| {
+                check(&Tree::of_files(&[(path, &format!("rust-version = \"{version}\"")), TOOLCHAIN])).len()
+            };
+            assert_eq!(["1.100", "1.96", "1.10", "1.101"].map(findings), [0, 1, 1, 1], "{path}");
+        }
     }
 
     #[test]

@@ -31,16 +31,15 @@ fn first_line(file: &TextFile) -> Option<Finding> {
 
 fn size(file: &TextFile) -> Option<Finding> {
     let lines = file.text.lines().count();
-    let excepted = EXCEPTED_SIZES.iter().any(|(path, _)| *path == file.path);
     if file.path == SHORT_EXAMPLE && lines > SHORT_EXAMPLE_LINES_MAX {
         let what = format!("{lines} lines, more than the {SHORT_EXAMPLE_LINES_MAX} that the manual promises");
         return Some(Finding::in_file(&file.path, what, "move what every program needs into the library"));
     }
-    (lines > LINES_MAX && !excepted).then(|| {
+    (lines > LINES_MAX).then(|| {
         Finding::in_file(
             &file.path,
             format!("{lines} lines, more than {LINES_MAX}"),
-            "ask which two nouns share the file and part them; a reasoned exception goes into tidy/shapes.rs",
+            "ask which two nouns share the file and part them",
         )
     })
 }
@@ -63,14 +62,6 @@ const LINES_MAX: usize = 600;
 
 const SHORT_EXAMPLE: &str = "crates/blockraft-server/examples/key_value.rs";
 const SHORT_EXAMPLE_LINES_MAX: usize = 60;
-
-/// Files that may be longer, each with its reason.
-const EXCEPTED_SIZES: &[(&str, &str)] = &[
-    ("tests/released/api/catalog.rs", "a list of all that the crate offered"),
-    ("tests/released/api/driver.rs", "a list of all that the crate offered"),
-    ("tests/released/api/exchange.rs", "a list of all that the crate offered"),
-    ("tests/released/api/node.rs", "a list of all that the crate offered"),
-];
 
 const DECLARATIONS: &[&str] = &["mod", "use", "extern"];
 

@@ -66,7 +66,6 @@ impl Tree {
             tests_need: std::collections::BTreeSet::new(),
             registry_needs: std::collections::BTreeSet::new(),
             features: Vec::new(),
-            rust_version: None,
         });
         self
     }

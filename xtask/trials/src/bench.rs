@@ -40,8 +40,8 @@ mod transfers;
 mod upkeep;
 mod visitors;
 
+use std::fs;
 use std::path::PathBuf;
-use std::{fs, mem};
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, ValueEnum};
@@ -57,7 +57,6 @@ use crate::bench::compare::block_store::BlockStore;
 use crate::bench::far_bucket::FarBucket;
 use crate::bench::imports::Imports;
 use crate::bench::jobs::Jobs;
-use crate::bench::kind::Kind;
 use crate::bench::row::{Row, table};
 use crate::bench::stage::Stage;
 use crate::bench::subcommand::Subcommand;
@@ -134,15 +133,6 @@ pub(crate) struct Bench {
     /// Only compare the Raft core, its driver and `RaftNode` in memory with the crates `raft` and `openraft`
     #[arg(long, exclusive = true)]
     rafts: bool,
-
-    /// An alias of [`GOALS_OPTIONS`]
-    #[arg(long, hide = true)]
-    #[arg(conflicts_with_all = ["hosts", "beside", "minutes", "operations", "block_kib", "block_bytes", "clients"])]
-    goals: bool,
-
-    /// An alias of [`NAIVE_OPTIONS`]
-    #[arg(long, hide = true, conflicts_with = "hosts")]
-    naive: bool,
 
     #[command(flatten)]
     choice: Choice,
@@ -227,15 +217,12 @@ impl Part {
 }
 
 impl Bench {
-    pub(crate) fn run(mut self, workspace: &Workspace) -> Result<()> {
+    pub(crate) fn run(self, workspace: &Workspace) -> Result<()> {
         if let Some(subcommand) = self.subcommand {
             return subcommand.run(workspace);
         }
         if self.rafts {
             return rafts::run(workspace);
-        }
-        for notice in self.expand_aliases() {
-            eprintln!("{notice}");
         }
         self.check()?;
         let programs = self.programs(workspace)?;
@@ -272,22 +259,6 @@ impl Bench {
             bail!("not measured: {}", failed.join("; "));
         }
         Ok(())
-    }
-
-    /// Replaces the hidden flags with the options that they stand for. Returns a notice for the user about each.
-    fn expand_aliases(&mut self) -> Vec<String> {
-        let mut notices = Vec::new();
-        if mem::take(&mut self.goals) {
-            self.compare.peers = true;
-            self.compare.operations = vec![Kind::Put, Kind::Duplicate, Kind::Get];
-            self.compare.minutes = 60;
-            notices.push(format!("--goals is an alias of `{GOALS_OPTIONS}`, which prints figures but no verdicts"));
-        }
-        if mem::take(&mut self.naive) {
-            self.only.extend([Part::Compare, Part::BlockStore]);
-            notices.push(format!("--naive is an alias of `{NAIVE_OPTIONS}`, whose baselines are stores without Raft"));
-        }
-        notices
     }
 
     /// Finds or builds the programs, before the machine's network is left.
@@ -426,14 +397,11 @@ impl Bench {
     }
 }
 
-const GOALS_OPTIONS: &str = "--peers --operations put,duplicate,get --minutes 60";
-const NAIVE_OPTIONS: &str = "--only compare --only block-store";
-
 #[cfg(test)]
 mod tests {
     use clap::Parser;
 
-    use super::{Bench, GOALS_OPTIONS, NAIVE_OPTIONS, Part, ValueEnum};
+    use super::{Bench, Part, ValueEnum};
 
     #[derive(Debug, Parser)]
     struct Line {
@@ -447,8 +415,7 @@ mod tests {
     }
 
     fn parts(line: &str) -> Option<Vec<Part>> {
-        let mut bench = parse(line)?;
-        bench.expand_aliases();
+        let bench = parse(line)?;
         bench.check().ok()?;
         Some(Part::value_variants().iter().copied().filter(|part| bench.wants(*part)).collect())
     }
@@ -458,7 +425,6 @@ mod tests {
         let all = parts("--json rows.json").unwrap();
         assert_eq!(all, [Part::Puts, Part::Kills, Part::Restarts, Part::Memory, Part::CatchUp, Part::Stall]);
         assert_eq!(parts("--json rows.json --only http --only imports"), Some(vec![Part::Imports, Part::Http]));
-        assert_eq!(parts("--json rows.json --goals --seconds 2 --repeats 3 --dir a"), Some(vec![Part::Compare]));
         assert_eq!(parts("--json rows.json --peers"), Some(vec![Part::Compare]));
     }
 
@@ -488,23 +454,6 @@ mod tests {
     }
 
     #[test]
-    fn a_hidden_flag_becomes_the_options_that_its_notice_names() {
-        for (flag, options) in [("--goals", GOALS_OPTIONS), ("--naive", NAIVE_OPTIONS)] {
-            for others in ["", "--only kills --seconds 2 --json rows.json"] {
-                let mut alias = parse(&format!("{others} {flag}")).unwrap();
-                let notices = alias.expand_aliases();
-                assert!(matches!(&notices[..], [notice] if notice.starts_with(flag) && notice.contains(options)));
-
-                let mut replacement = parse(&format!("{others} {options}")).unwrap();
-                assert!(replacement.expand_aliases().is_empty());
-                assert_eq!(format!("{alias:?}"), format!("{replacement:?}"));
-            }
-        }
-        assert_eq!(parts("--goals --only jobs"), Some(vec![Part::Compare, Part::Jobs]));
-        assert_eq!(parts("--goals --naive"), Some(vec![Part::BlockStore, Part::Compare]));
-    }
-
-    #[test]
     fn what_could_not_be_measured_is_refused_at_once() {
         for line in [
             "--minutes 0",
@@ -514,16 +463,12 @@ mod tests {
             "--block-bytes 0",
             "--block-bytes 256 --block-kib 1",
             "--beside",
-            "--goals --clients 1",
-            "--goals --minutes 5",
             "--only peers",
             "--cases site",
             "--store-systems etcd",
             "--store-beside ../older",
             "--only block-store --store-skip puts",
             "--hosts --only kills",
-            "--hosts --goals",
-            "--hosts --naive",
             "--fill-blocks 5",
             "--mtu 9000",
             "--hosts --mtu 1000",

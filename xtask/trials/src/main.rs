@@ -12,7 +12,6 @@ mod s3;
 mod examples;
 mod proxy;
 
-use std::env;
 use std::process::ExitCode;
 
 use clap::Parser;
@@ -37,11 +36,7 @@ enum Command {
 }
 
 fn main() -> ExitCode {
-    let mut arguments = env::args_os().collect();
-    if let Some(notice) = bench::subcommand::expand_alias(&mut arguments) {
-        eprintln!("{notice}");
-    }
-    let command = Command::parse_from(arguments);
+    let command = Command::parse();
     commands::in_workspace(|workspace| match command {
         Command::Cluster(cluster) => cluster.run(workspace),
         Command::Bench(bench) => bench.run(workspace),
