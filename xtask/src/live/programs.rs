@@ -1,7 +1,6 @@
 //! Finds or builds the two programs of a live cluster.
 
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
@@ -66,15 +65,6 @@ impl Programs {
             }
         }
         Ok(programs)
-    }
-
-    /// Replaces a load generator without `command` by the current load generator.
-    pub fn with_load_for(self, command: &str, workspace: &Workspace, profile: Profile) -> Result<Self> {
-        if process::capture(Command::new(&self.load).args(["help", command])).is_ok() {
-            return Ok(self);
-        }
-        println!("{} has no command `{command}`: the current load generator takes its place", self.load.display());
-        Ok(Self { load: Self::build(workspace, profile)?.load, ..self })
     }
 
     fn build(workspace: &Workspace, profile: Profile) -> Result<Self> {

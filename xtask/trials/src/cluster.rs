@@ -197,10 +197,7 @@ impl Cluster {
         }
         let preload = self.preload()?;
         let profile = if self.release { Profile::Release } else { Profile::Dev };
-        let mut programs = Programs::find_or_build(workspace, &self.choice, profile)?;
-        if plan.faults.contains(&Fault::Alarm) {
-            programs = programs.with_load_for(disasters::DAMAGE_COMMAND, workspace, profile)?;
-        }
+        let programs = Programs::find_or_build(workspace, &self.choice, profile)?;
         let scratch = Scratch::claim(self.dir.as_deref(), &format!("cluster-{}", self.seed))?;
         let sizes = (self.seconds, self.clients, self.nodes, self.log_entries);
         if self.with_bucket.bucket && self.selection.is_empty() && self.old.is_none() && sizes == Default::default() {
@@ -305,7 +302,7 @@ impl Cluster {
             members.serve_with(program.clone());
         }
         let threads @ [odd, even] = threads::draw(self.seed, self.threads);
-        println!("threads: {odd} in nodes 1, 3, …; {even} in nodes 2, 4, … (from release 0.2.0 on)");
+        println!("threads: {odd} in nodes 1, 3, …; {even} in nodes 2, 4, …");
         members.threads(&threads);
         Ok(members)
     }

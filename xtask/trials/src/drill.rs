@@ -11,13 +11,12 @@ mod planned;
 mod runbook;
 mod site;
 mod timeout;
-mod upgrade;
 mod usage;
 
 use std::path::PathBuf;
 use std::time::Instant;
 
-use anyhow::{Context, Result, anyhow, ensure};
+use anyhow::{Result, anyhow, ensure};
 use clap::{Args, ValueEnum};
 use xtask::live::programs::{Choice, Profile, Programs};
 use xtask::live::scratch::Scratch;
@@ -26,7 +25,6 @@ use xtask::{cache, process, tool};
 
 use crate::drill::disaster::{Control, Disaster};
 use crate::drill::site::Site;
-use crate::drill::upgrade::Upgrade;
 
 /// Run the disaster recovery procedures of the manual
 ///
@@ -42,9 +40,6 @@ pub(crate) struct Drills {
     /// Inject this mistake into its drill, and succeed only if the drill fails because of it
     #[arg(long, conflicts_with = "names")]
     control: Option<Control>,
-    /// Begin the drill `all-disks` with a rolling upgrade from the `blockraft` in this directory, which must be 0.5.0
-    #[arg(long, value_name = "DIR", conflicts_with_all = ["names", "control"])]
-    old: Option<PathBuf>,
     /// Keep the directory with the logs and the transcript, even after a success
     #[arg(long)]
     keep: bool,
@@ -58,12 +53,8 @@ impl Drills {
         runbook::check_coverage(&manual, Disaster::value_variants())?;
         let (faketime, programs) =
             (install_faketime()?, Programs::find_or_build(workspace, &self.choice, Profile::Dev)?);
-        let old = self.old.map(|directory| directory.join("blockraft").canonicalize()).transpose();
-        let old = old.context("the directory of --old has no `blockraft`")?;
-        let upgrade = old.map(|old| Upgrade { old, new: programs.blockraft.clone() });
         let disasters = match self.control {
             Some(control) => vec![control.expectation().0],
-            None if upgrade.is_some() => vec![Disaster::AllDisks],
             None if self.names.is_empty() => Disaster::value_variants().to_vec(),
             None => self.names,
         };
@@ -75,7 +66,7 @@ impl Drills {
             let site = Site::new(scratch.path(), &programs, &faketime)?;
             let backup = runbook::commands(&manual, "backup.md#make-a-backup")?;
             let outcome = match disaster {
-                Disaster::AllDisks => all_disks::run(site, &commands, upgrade.as_ref(), self.control),
+                Disaster::AllDisks => all_disks::run(site, &commands, self.control),
                 Disaster::Names => names::run(site, &backup, &commands, self.control),
                 Disaster::Planned => planned::run(site, &commands),
                 _ => course::run(site, disaster, &backup, &commands, self.control),

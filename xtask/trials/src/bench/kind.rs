@@ -37,8 +37,7 @@ impl Kind {
     /// The load generator's command for the operation.
     pub(crate) const fn command(self) -> &'static [&'static str] {
         match self {
-            // Older load generators know this command too.
-            Self::Put => &["writes"],
+            Self::Put => &["measure", "put"],
             Self::Duplicate => &["measure", "duplicate"],
             Self::Get => &["measure", "get"],
             Self::Absent => &["measure", "absent"],

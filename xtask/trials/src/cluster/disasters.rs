@@ -206,7 +206,7 @@ fn eventually<T>(mut attempt: impl FnMut() -> Result<T>) -> Result<T> {
 }
 
 /// The load generator has this command, because it links RocksDB.
-pub(crate) const DAMAGE_COMMAND: &str = "damage-catalog";
+const DAMAGE_COMMAND: &str = "damage-catalog";
 
 /// How requests are refused because of a corrupt catalog.
 const ALARM: &[&str] = &["catalogs differ", "catalog may be wrong"];

@@ -182,8 +182,7 @@ impl Nemesis {
 
     /// An operator begins once the other faults have ended. The schedule waits meanwhile.
     fn operate(&mut self, stroke: Stroke, stage: &mut Stage, outcome: &mut Outcome) -> Result<()> {
-        // Older releases don't survive all disasters.
-        if !self.wounds.is_empty() || stroke.fault.is_disaster() && stage.members.old().next().is_some() {
+        if !self.wounds.is_empty() {
             self.strokes.push(stroke);
             return Ok(());
         }

@@ -32,9 +32,7 @@ pub(crate) fn stop(
     health: Health,
     outcome: &mut Outcome,
 ) -> Result<()> {
-    let world = world.filter(|world| world.has("bucket") && members.old().next().is_none());
-    let Some(world) = world.filter(|world| !world.is_upgrade || ids(world, POINTS).is_ok_and(|ids| !ids.is_empty()))
-    else {
+    let Some(world) = world.filter(|world| world.has("bucket")) else {
         return terminate(members, places, None, outcome);
     };
     let (place, violations) = (places[0], outcome.violations.len());
@@ -94,8 +92,7 @@ fn terminate(members: &mut Members, places: &[usize], control: Option<Control>, 
     for place in running {
         let (status, said) = members.end(place, STOP_TIME_MAX).context("SIGTERM had no effect")?;
         let had_no_handler = status.signal() == Some(SIGTERM) && !members.output(place).contains(" serves on ");
-        // Older releases can exit with 1 during garbage collection.
-        if had_no_handler || members.old().any(|old| old == place) {
+        if had_no_handler {
             continue;
         }
         outcome.checked_exits += 1;

@@ -13,22 +13,13 @@ use crate::drill::listings::Listings;
 use crate::drill::names::start_dht;
 use crate::drill::site::Site;
 use crate::drill::timeout::eventually;
-use crate::drill::upgrade::Upgrade;
 use crate::drill::usage::{self, Usage};
 
 /// `commands` are those of the manual for one lost disk.
-pub(super) fn run(
-    mut site: Site,
-    commands: &[String],
-    upgrade: Option<&Upgrade>,
-    control: Option<Control>,
-) -> Result<()> {
+pub(super) fn run(mut site: Site, commands: &[String], control: Option<Control>) -> Result<()> {
     let [_bootstrap, kubo] = start_dht(&mut site)?;
     site.hosts.has_gateways = true;
-    match upgrade {
-        Some(upgrade) => upgrade.run(&mut site, &kubo).context("during the upgrade")?,
-        None => site.start(0)?,
-    }
+    site.start(0)?;
     let usage = usage::use_every_feature(&mut site, &kubo).context("before the first loss")?;
     let before = eventually(|| {
         let listings = Listings::read(&site, "db-1", &usage)?;

@@ -43,14 +43,9 @@ impl Site {
             variables: variables.into_iter().map(|(name, value)| (name.to_owned(), value)).collect(),
             transcript: File::create(directory.join("transcript"))?,
         };
-        site.install_program(&programs.blockraft)?;
+        site.run(&format!("mkdir -p installed; ln -sf '{}' installed/blockraft", programs.blockraft.display()))?;
         site.run(&format!("blockraft secret --out {SECRET}"))?;
         Ok(site)
-    }
-
-    /// Replaces the program on all hosts. A running node keeps the old one until its restart.
-    pub(super) fn install_program(&self, program: &Path) -> Result<()> {
-        self.run(&format!("mkdir -p installed; ln -sf '{}' installed/blockraft", program.display())).map(drop)
     }
 
     /// Sets the clock, and starts the stopped members. The first call installs three hosts.

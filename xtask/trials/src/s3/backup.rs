@@ -39,7 +39,7 @@ pub(crate) fn check(program: &Path, server: &Server, folder: &Path) -> Result<()
     drop(node);
     user.client = None;
     fs::remove_dir_all(folder.join("original"))?;
-    user.run(&format!("backup restore {target} --data restored --listen {}", addresses[1]))?;
+    user.run(&format!("backup restore {target} --data restored --address {}", addresses[1]))?;
     let _node = user.serve("--data restored")?;
     ensure!(user.run(&format!("cat {root}/numbers"))? == content, "the restored file differs");
     println!("ok: backup, verify, prune and restore");

@@ -37,8 +37,7 @@ pub(crate) struct BlockStore {
     #[arg(long, value_enum, value_delimiter = ',')]
     pub(crate) store_systems: Vec<System>,
 
-    /// Also measure the replicated systems with an older `examples/block_member` below this directory. If it has no
-    /// file log, it uses the redb log
+    /// Also measure the replicated systems with an older `examples/block_member` below this directory
     #[arg(long, value_name = "DIR")]
     pub(crate) store_beside: Option<PathBuf>,
 
@@ -90,10 +89,9 @@ impl BlockStore {
             Build::Current => Some(program),
             Build::Older => older.as_deref(),
         };
-        let can_run = |entrant| program_of(entrant).is_some_and(|program| entrant.system.runs_with(program));
-        let mut entrants = Entrant::choose(&self.store_systems, can_run)?;
+        let mut entrants = Entrant::choose(&self.store_systems, older.as_deref());
         let has_older = entrants.iter().any(|entrant| entrant.build == Build::Older);
-        ensure!(has_older || older.is_none(), "the program of --store-beside can't run any of the replicated systems");
+        ensure!(has_older || older.is_none(), "--store-beside needs a replicated system in --store-systems");
         let mut results = Results::of(&entrants);
         let mut failed = Vec::new();
         let disk = FileSystems::prepare(stage.folder(), self.store_disk_gib, self.store_journal)?;

@@ -17,7 +17,7 @@ pub(crate) fn check(scene: &mut Scene<'_>) -> Result<()> {
     original.work("bucket checkpoint")?;
     let (before, begun) = (scene.rest()?, Instant::now());
     let (folder, address) = (scene.members.folder().join("restored"), free_address()?);
-    let mut restore = original.command(&format!("backup restore {0} --bucket {0} --listen {address}", target()));
+    let mut restore = original.command(&format!("backup restore {0} --bucket {0} --address {address}", target()));
     process::capture(restore.arg("--data").arg(&folder))?;
     let took = words::time(begun.elapsed());
 

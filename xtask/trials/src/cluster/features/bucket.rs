@@ -59,7 +59,6 @@ fn check(world: &World, facts: &Facts) -> Result<()> {
 
 /// Ends the cluster, and judges what the bucket has: an earlier state, and the last one.
 fn finish(world: &World, members: &mut Members) -> Result<()> {
-    // Older releases don't know the setting.
     world.any()?.cli("config set bucket_restore_period_seconds 3600")?;
     let mut point = None;
     world.play("the last stops", |case| last_stops(case, members).map(|found| point = Some(found)));

@@ -49,10 +49,6 @@ fn failing(case: &mut Case<'_>) -> Result<()> {
 
 /// A pin that is acknowledged after its failed replacement outlasts the late blocks.
 fn pinned_again(case: &mut Case<'_>) -> Result<()> {
-    // The rule holds once all members are upgraded.
-    if case.world.is_upgrade && case.is_under_load {
-        return Ok(());
-    }
     let (old, before) = pinned(case)?;
     let graph = case.graph("late");
     let after = case.pin(&graph, &case.name);

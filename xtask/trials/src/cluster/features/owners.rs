@@ -12,35 +12,18 @@ use crate::cluster::model::endpoint::{Endpoint, Unavailable, first, text, unless
 use crate::cluster::model::graph::Graph;
 use crate::cluster::model::history::{Facts, Keys};
 use crate::cluster::model::pin;
-use crate::cluster::model::world::{Case, Fact, Feature, REFUSED_OWNER, Script, World};
+use crate::cluster::model::world::{Case, Fact, Feature, REFUSED_OWNER, World};
 
 /// Each case has owners of its own, and leaves pins for the recount.
 pub(crate) const FEATURE: Feature = Feature {
     name: "owners",
     prepare: before_upgrade,
-    scripts: &[
-        |case| upgraded(case, apart),
-        |case| upgraded(case, expiring),
-        |case| upgraded(case, limited),
-        |case| upgraded(case, deployed),
-        |case| upgraded(case, nearly_full),
-        |case| upgraded(case, unpinned),
-        |case| upgraded(case, after_upgrade),
-    ],
+    scripts: &[apart, expiring, limited, deployed, nearly_full, unpinned, after_upgrade],
     key: "owner",
     observe,
     check,
     ..Feature::EMPTY
 };
-
-/// Older members refuse owners or have other rules, so the scripts have their turn after the upgrade.
-fn upgraded(case: &mut Case<'_>, script: Script) -> Result<()> {
-    if case.world.is_upgrade && case.is_under_load {
-        case.took_effect();
-        return case.ask("wait for the upgrade", |_| Ok(()));
-    }
-    script(case)
-}
 
 /// Two owners pin one root under one name, and neither reaches the other's pins.
 fn apart(case: &mut Case<'_>) -> Result<()> {
@@ -133,8 +116,7 @@ fn before_upgrade(case: &mut Case<'_>) -> Result<()> {
     if !case.world.is_upgrade {
         return Ok(());
     }
-    let made = User::new(case, "early", " --quota 30000");
-    let Some(ann) = unless(&["runs a release that doesn't support"], made)? else { return Ok(()) };
+    let ann = User::new(case, "early", " --quota 30000")?;
     let file = Graph::leaf(format!("{:10000}", case.name));
     let (plain, named) = (ann.pin(case, &file, ""), ann.pin(case, &file, &case.name));
     ann.add(case, ADD, file.bytes(), &[&plain])?;
@@ -144,7 +126,11 @@ fn before_upgrade(case: &mut Case<'_>) -> Result<()> {
     Ok(())
 }
 
+/// Uses the token and the pins that the older release has left. Only the end of the load is certain to follow the upgrade.
 fn after_upgrade(case: &mut Case<'_>) -> Result<()> {
+    if case.is_under_load {
+        return Ok(());
+    }
     let note = case.world.records().notes.get(EARLY_TOKEN).cloned();
     note.map_or(Ok(()), |(_, token)| User { name: "early".to_owned(), token }.renew(case))
 }

@@ -23,11 +23,6 @@ pub(crate) const FEATURE: Feature = Feature {
 
 fn replaced(case: &mut Case<'_>) -> Result<()> {
     let world = case.world;
-    // Older members refuse the change, so the script has its turn after the upgrade.
-    if world.is_upgrade && case.is_under_load {
-        case.took_effect();
-        return Ok(());
-    }
     let (begun, path) = (Instant::now(), format!("/ipfs/{}", Graph::leaf(case.name.as_str()).root));
     // The comment spreads the list over several entries of the log.
     fs::write(world.folder.join("denied.txt"), format!("# {}\n{path}\n", case.name.repeat(100)))?;

@@ -27,7 +27,7 @@ fn is_variant_name(word: &str) -> bool {
     word.starts_with(|letter: char| letter.is_ascii_uppercase()) && word.chars().all(|it| it.is_ascii_alphanumeric())
 }
 
-/// For programs that name no kind, as the templates up to release 0.6.0.
+/// For programs that name no kind. docs/rust/fault-tests.md promises these texts.
 const IMPLIED_KINDS: [(&str, &str); 2] = [("no answer in time", "Unavailable"), ("the command has", "TooLarge")];
 
 #[cfg(test)]

@@ -218,10 +218,9 @@ impl World {
         Ok(facts)
     }
 
-    /// Only the long list names owners, and older releases lack it.
+    /// Only the long list names owners.
     pub(crate) fn pins(&self, at: &Endpoint) -> Result<Vec<(Fact, bool)>> {
-        let line = if self.records().owners.is_empty() { "pin ls" } else { "pin ls --long" };
-        Ok(at.cli(line)?.iter().map(pin::listed).collect())
+        Ok(at.cli("pin ls --long")?.iter().map(pin::listed).collect())
     }
 
     /// Runs a script as a new case, and records the end.

@@ -1,6 +1,7 @@
 //! The systems of a run, each with the program that it runs.
 
-use anyhow::{Result, ensure};
+use std::path::Path;
+
 use clap::ValueEnum;
 
 use crate::bench::compare::block_store::system::System;
@@ -24,32 +25,23 @@ impl Entrant {
         Self { system, build: Build::Current }
     }
 
-    /// The `chosen` systems, or the default ones if there are none. Each replicated system is followed by its counterpart
-    /// in the older program, so that the two are measured at nearly the same time.
-    pub(super) fn choose(chosen: &[System], can_run: impl Fn(Self) -> bool) -> Result<Vec<Self>> {
-        let defaults =
-            if can_run(Self::current(System::File)) { System::DEFAULTS } else { System::DEFAULTS_WITHOUT_FILE_LOG };
-        let chosen = if chosen.is_empty() { &defaults } else { chosen };
+    /// The `chosen` systems, or the default ones if there are none. If there is an older program, it follows each
+    /// replicated system, so that the two are measured at nearly the same time.
+    pub(super) fn choose(chosen: &[System], older: Option<&Path>) -> Vec<Self> {
+        let chosen = if chosen.is_empty() { &System::DEFAULTS } else { chosen };
         let mut entrants = Vec::new();
         for system in System::value_variants().iter().filter(|system| chosen.contains(system)) {
             let current = Self::current(*system);
-            ensure!(
-                can_run(current),
-                "this `block_member` can't run \"{}\": choose other --store-systems",
-                system.title()
-            );
             entrants.push(current);
-            let older = current.counterparts().find(|older| can_run(*older));
-            entrants.extend(older.filter(|older| !entrants.contains(older)));
+            entrants.extend(older.and(current.counterpart()));
         }
-        Ok(entrants)
+        entrants
     }
 
-    /// What an older program may run in place of a replicated system, with the best match first.
-    pub(super) fn counterparts(self) -> impl Iterator<Item = Self> {
-        let has_counterparts = self.build == Build::Current && self.system.without_raft().is_some();
-        let systems = [Some(self.system), self.system.predecessor()].into_iter().flatten();
-        systems.filter(move |_| has_counterparts).map(|system| Self { system, build: Build::Older })
+    /// The same replicated system in the older program.
+    pub(super) fn counterpart(self) -> Option<Self> {
+        let has_counterpart = self.build == Build::Current && self.system.without_raft().is_some();
+        has_counterpart.then_some(Self { system: self.system, build: Build::Older })
     }
 
     /// For tables and the plot.
@@ -72,30 +64,21 @@ impl Entrant {
 
 #[cfg(test)]
 mod tests {
-    use super::{Build, Entrant, System};
+    use super::{Entrant, Path, System};
 
-    fn titles(chosen: &[System], can_run: impl Fn(Entrant) -> bool) -> Vec<String> {
-        Entrant::choose(chosen, can_run).unwrap().into_iter().map(Entrant::title).collect()
-    }
-
-    fn needs_no_file_log(entrant: Entrant) -> bool {
-        entrant.system.predecessor().is_none()
+    fn titles(chosen: &[System], older: Option<&Path>) -> Vec<String> {
+        Entrant::choose(chosen, older).into_iter().map(Entrant::title).collect()
     }
 
     #[test]
-    fn an_older_program_runs_the_nearest_system_that_it_has_once() {
-        let chosen = [System::Etcd, System::Redb, System::File];
-        assert_eq!(
-            titles(&chosen, |entrant| entrant.build == Build::Current || needs_no_file_log(entrant)),
-            ["Flatfs, file log", "Flatfs, redb log (older)", "Flatfs, redb log", "etcd"]
-        );
-        assert_eq!(titles(&[System::File], |_| true), ["Flatfs, file log", "Flatfs, file log (older)"]);
+    fn an_older_program_runs_only_the_replicated_systems() {
+        let chosen = [System::Etcd, System::File];
+        assert_eq!(titles(&chosen, Some(Path::new("older"))), ["Flatfs, file log", "Flatfs, file log (older)", "etcd"]);
+        assert_eq!(titles(&chosen, None), ["Flatfs, file log", "etcd"]);
     }
 
     #[test]
-    fn a_program_without_the_file_log_gets_other_defaults_and_refuses_that_log() {
-        let can_run = |entrant: Entrant| entrant.build == Build::Current && needs_no_file_log(entrant);
-        assert_eq!(titles(&[], can_run)[..3], ["Flatfs, redb log", "Flatfs, RocksDB log", "Segments, redb log"]);
-        assert!(Entrant::choose(&[System::SegmentsFile], can_run).is_err());
+    fn without_a_choice_the_default_systems_run() {
+        assert_eq!(titles(&[], None), System::DEFAULTS.map(System::title));
     }
 }

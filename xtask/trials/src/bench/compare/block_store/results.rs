@@ -172,7 +172,7 @@ impl Table {
         let mut text = line(&self.work, width, ratios.iter().copied().map(str::to_owned), head);
         for &entrant in entrants {
             let Some(own) = self.rates(entrant).and_then(Samples::spread) else { continue };
-            let older = entrant.counterparts().find_map(|older| self.rates(older));
+            let older = entrant.counterpart().and_then(|older| self.rates(older));
             let compared = [self.rates(Entrant::current(System::Etcd)), self.rates_without_raft(entrant), older];
             let shares = compared.into_iter().take(ratios.len()).map(|other| {
                 let other = other.and_then(Samples::spread);
@@ -224,7 +224,7 @@ mod tests {
     fn a_rate_is_compared_with_etcd_with_the_same_store_without_raft_and_with_the_older_program() {
         let rates = [
             (Entrant::current(System::File), 200.0),
-            (Entrant { system: System::Redb, build: Build::Older }, 50.0),
+            (Entrant { system: System::File, build: Build::Older }, 50.0),
             (Entrant::current(System::Etcd), 100.0),
             (Entrant::current(System::PlainFlatfs), 400.0),
             (Entrant::current(System::PlainSegments), 900.0),

@@ -1,10 +1,6 @@
 //! The systems that the benchmark of the block stores compares.
 
-use std::path::Path;
-use std::process::Command;
-
 use clap::ValueEnum;
-use xtask::process;
 
 /// A system of three processes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -30,10 +26,6 @@ pub(crate) enum System {
 impl System {
     pub(super) const DEFAULTS: [Self; 6] =
         [Self::File, Self::SegmentsFile, Self::Redb, Self::Etcd, Self::PlainFlatfs, Self::PlainSegments];
-
-    /// For the program of release 0.6.0.
-    pub(super) const DEFAULTS_WITHOUT_FILE_LOG: [Self; 6] =
-        [Self::Redb, Self::Rocksdb, Self::Segments, Self::Etcd, Self::PlainFlatfs, Self::PlainSegments];
 
     pub(super) const fn title(self) -> &'static str {
         match self {
@@ -73,30 +65,12 @@ impl System {
         }
     }
 
-    /// Whether this `block_member` has the store and the log. It checks their names before it prints its help.
-    pub(super) fn runs_with(self, program: &Path) -> bool {
-        self.parts().is_none_or(|(store, log)| {
-            let mut command = Command::new(program);
-            command.arg(format!("--store={store}")).args(log.map(|log| format!("--log={log}"))).arg("--help");
-            process::capture(&mut command).is_ok()
-        })
-    }
-
     /// The same stores without Raft; `None` unless this is a replicated block store.
     pub(super) const fn without_raft(self) -> Option<Self> {
         match self {
             Self::File | Self::Redb | Self::Rocksdb => Some(Self::PlainFlatfs),
             Self::SegmentsFile | Self::Segments => Some(Self::PlainSegments),
             Self::Etcd | Self::PlainFlatfs | Self::PlainSegments => None,
-        }
-    }
-
-    /// The system with the same store in a program that has no file log.
-    pub(super) const fn predecessor(self) -> Option<Self> {
-        match self {
-            Self::File => Some(Self::Redb),
-            Self::SegmentsFile => Some(Self::Segments),
-            Self::Redb | Self::Rocksdb | Self::Segments | Self::Etcd | Self::PlainFlatfs | Self::PlainSegments => None,
         }
     }
 }

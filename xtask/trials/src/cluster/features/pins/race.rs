@@ -18,9 +18,7 @@ use crate::cluster::model::judge;
 use crate::cluster::model::world::Case;
 
 pub(crate) fn race(case: &mut Case<'_>) -> Result<()> {
-    // Before 0.2.0, both CID versions share their pins, and a failed request can release another request's pin.
-    let has_old_nodes = case.world.is_upgrade && case.is_under_load;
-    let race = Race { file: SharedFile::new(case)?, has_old_nodes, clock: Clock::default(), history: Mutex::default() };
+    let race = Race { file: SharedFile::new(case)?, clock: Clock::default(), history: Mutex::default() };
     let all_states = race.states(|_, _| true);
     all_states.iter().for_each(|state| case.history.allow(state.clone()));
 
@@ -49,14 +47,13 @@ pub(crate) fn race(case: &mut Case<'_>) -> Result<()> {
 
 struct Race<'a> {
     file: SharedFile<'a>,
-    has_old_nodes: bool,
     clock: Clock,
     history: Mutex<Vec<Operation>>,
 }
 
 impl Race<'_> {
     fn play(&self, case: &mut Case<'_>) -> Result<()> {
-        if !self.has_old_nodes && (!case.is_under_load || case.dice.below(3) == 0) {
+        if !case.is_under_load || case.dice.below(3) == 0 {
             self.unpin_one_version(case)?;
         }
         let mut clients = Vec::new();
@@ -71,10 +68,9 @@ impl Race<'_> {
             })
         };
         case.ask("three clients at once", |_| judge::each_of_race(&clients, work))?;
-        let versions = if self.has_old_nodes { &[V0][..] } else { &[V0, V1] };
         case.ask("pin/ls", |at| {
             let list = |version: &_| self.send(at, Interface::Rpc, Request::List(Filter::of_version(*version)));
-            versions.iter().try_for_each(list)
+            [V0, V1].iter().try_for_each(list)
         })
     }
 
@@ -93,7 +89,7 @@ impl Race<'_> {
     }
 
     fn draw(&self, dice: &mut Dice, interface: Interface) -> Request {
-        let version = if self.has_old_nodes || dice.below(2) == 0 { V0 } else { V1 };
+        let version = if dice.below(2) == 0 { V0 } else { V1 };
         let pin = Pin { version, is_named: dice.below(2) == 0 };
         // The RPC selects pins by their CID version, and the command line by their name.
         let filter = match interface {
@@ -101,10 +97,10 @@ impl Race<'_> {
             Interface::CommandLine => Filter { version: None, is_named: (dice.below(2) == 0).then_some(pin.is_named) },
         };
         match dice.below(20) {
-            0 if !self.has_old_nodes => Request::Disconnect,
+            0 => Request::Disconnect,
             1 => Request::Put,
-            2..6 if !self.has_old_nodes => Request::Pin(pin),
-            0..9 => Request::Add(Pin { version: V0, ..pin }),
+            2..6 => Request::Pin(pin),
+            6..9 => Request::Add(Pin { version: V0, ..pin }),
             9..13 => Request::Unpin(filter),
             13..17 => Request::List(filter),
             _ => Request::Read,
@@ -116,12 +112,7 @@ impl Race<'_> {
         let invoked = self.clock.tick();
         let response = self.file.send(at, interface, request);
         let returned = if response.is_ok() { self.clock.tick() } else { u64::MAX };
-        let outcome = match (request, &response) {
-            // Before 0.2.0, a removal can run twice, and report the result of the second run.
-            (Request::Unpin(_), Ok(Outcome::NotPinned)) if self.has_old_nodes => Outcome::Done,
-            (_, Ok(outcome)) => *outcome,
-            (_, Err(_)) => Outcome::Unknown,
-        };
+        let outcome = response.as_ref().copied().unwrap_or(Outcome::Unknown);
         self.history.lock().unwrap_or_else(PoisonError::into_inner).push(Operation {
             request,
             invoked,

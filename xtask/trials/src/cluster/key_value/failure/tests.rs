@@ -15,7 +15,7 @@ fn the_kind_decides_and_not_the_text() {
 }
 
 #[test]
-fn a_program_without_kinds_is_checked_by_the_released_rule() {
+fn a_program_without_kinds_is_checked_by_its_text() {
     assert_eq!(is_refusal("error: no answer in time: a majority must be up"), Some(true));
     for text in [
         "the log is full",
