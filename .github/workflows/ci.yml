@@ -23,7 +23,7 @@ jobs:
   ci:
     # The image has rustup, a C++ compiler, Python, Chromium and nginx.
     runs-on: ubuntu-24.04
-    timeout-minutes: ${{ inputs.full && 300 || 150 }}
+    timeout-minutes: ${{ inputs.full && 360 || 150 }}
     steps:
       - name: Free disk space
         run: |
@@ -33,6 +33,8 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
+          # The step `upgrade` builds the last release from the history.
+          fetch-depth: ${{ inputs.full && '0' || '1' }}
 
       # xtask installs RocksDB, Kubo, the S3 servers and its other tools with micromamba.
       - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0

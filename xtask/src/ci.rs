@@ -6,6 +6,7 @@ mod bare;
 mod deny;
 pub(crate) mod dependents;
 mod features;
+mod last_release;
 mod package;
 mod platforms;
 mod providers;
@@ -14,6 +15,7 @@ mod runs;
 mod schedule;
 mod seeded;
 mod steps;
+mod workspaces;
 
 use std::time::Instant;
 
@@ -105,6 +107,7 @@ mod tests {
     #[test]
     fn a_plain_run_leaves_out_only_the_long_steps() {
         let long = [
+            "workspaces",
             "test-full",
             "large-object",
             "seeds",
@@ -113,6 +116,7 @@ mod tests {
             "first-command",
             "dependents",
             "tls-host",
+            "upgrade",
             "bucket",
             "drills",
             "controls",

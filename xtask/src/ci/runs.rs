@@ -8,6 +8,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use clap::Parser;
 
+use crate::ci::last_release;
 use crate::live::programs;
 use crate::live::scratch::Scratch;
 use crate::process;
@@ -86,6 +87,21 @@ pub(crate) fn cluster(workspace: &Workspace) -> Result<()> {
         .try_for_each(|kind| trial(workspace, &format!("cluster --block-program {kind}")))?;
     let mut over_tcp = command(workspace, "cluster --seed 1 --seconds 10 --faults kill")?;
     run_over_custom_transport(over_tcp.arg("--server-program").arg(build(workspace)?.join("examples/own_transport")))
+}
+
+/// With blocks, the first seed has one old node and the old client, and the second has two old nodes and the new client.
+/// With features and with the block program, the release also bootstraps the cluster.
+pub(crate) fn upgrade(workspace: &Workspace) -> Result<()> {
+    let old = last_release::find_or_build(workspace)?;
+    for kind in [
+        "--seed 1 --seconds 40",
+        "--seed 2 --seconds 40",
+        "--seed 1 --seconds 60 --features all --faults kill,pause,cut,one-way",
+    ] {
+        run_whole(command(workspace, &format!("cluster {kind}"))?.arg("--old").arg(&old))?;
+    }
+    let mut of_program = command(workspace, "cluster --block-program --seconds 1")?;
+    run_whole(of_program.arg("--old-program").arg(old.join("examples/block_fault_test")))
 }
 
 pub(crate) fn race_controls(workspace: &Workspace) -> Result<()> {

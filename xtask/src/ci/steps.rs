@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
 
-use crate::ci::{bare, deny, dependents, features, package, platforms, providers, runs, seeded};
+use crate::ci::{bare, deny, dependents, features, package, platforms, providers, runs, seeded, workspaces};
 use crate::skipped::Skipped;
 use crate::workspace::Workspace;
 use crate::{apt, kubo, process, rustdoc};
@@ -76,13 +76,16 @@ pub(crate) const STEPS: &[Step] = &[
     Step::new("features", "plain cargo, the demo and the tests share one build", features::check),
     Step::new("providers", "the library lets its host choose the provider of rustls", providers::check_features),
     Step::new("deny", "licences, banned crates and sources of all dependencies", deny::check),
-    Step::new("lock", "the lock files outside the workspace fit our crates", lock),
+    Step::new("lock", "the lock files of the other workspaces fit our crates", workspaces::check_locks),
     Step::new("package", "every published crate can be packed, with its licence texts and guides", package::check),
     Step::new("programs", "the programs of the next steps build", |workspace| runs::build(workspace).map(drop)),
     Step::new("test-build", "the tests build", build_tests).on(Queue::Compiler).after(Queue::Foreground),
     Step::new("clippy", "no warning in any target", clippy).on(Queue::Compiler),
     Step::new("doc", "the documentation builds without a warning", rustdoc::check).on(Queue::Compiler),
     Step::new("platforms", "the Raft library compiles for Windows and macOS", platforms::check).on(Queue::Idle),
+    Step::new("workspaces", "every other workspace in the repository compiles", workspaces::compile)
+        .on(Queue::Idle)
+        .only(Tier::Full),
     Step::new("demo", "the library's demo works on the RocksDB log", runs::demo_on_rocksdb),
     Step::new("s3", "the S3 adapter, backups and restores work with a real S3 server", runs::s3),
     Step::new(
@@ -140,6 +143,12 @@ pub(crate) const STEPS: &[Step] = &[
     Step::new("tls-host", "a program's own TLS works beside QUIC, and both providers connect", providers::check_host)
         .only(Tier::Full),
     Step::new(
+        "upgrade",
+        "an IPFS cluster and a block program are upgraded from the last release under writes",
+        runs::upgrade,
+    )
+    .only(Tier::Full),
+    Step::new(
         "bucket",
         "a cluster stores more than its disks hold in a real S3 server, under kills and an outage",
         runs::bucket,
@@ -168,14 +177,6 @@ fn tidy(workspace: &Workspace) -> Result<()> {
 
 fn arrows(workspace: &Workspace) -> Result<()> {
     crate::arrows::Arrows::default().run(workspace)
-}
-
-/// Only `--full` and benchmarks build these workspaces, whose lock files also list the dependencies of our crates.
-fn lock(workspace: &Workspace) -> Result<()> {
-    [IPFRS_MANIFEST, "tests/other-rafts/Cargo.toml"].into_iter().try_for_each(|manifest| {
-        let mut cargo = workspace.cargo();
-        process::run(cargo.args(["update", "--workspace", "--locked", "--manifest-path", manifest]), minutes(5))
-    })
 }
 
 fn clippy(workspace: &Workspace) -> Result<()> {
