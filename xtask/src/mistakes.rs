@@ -82,9 +82,9 @@ pub(crate) fn parse<'a>(files: impl IntoIterator<Item = (&'a str, &'a str)>) -> 
     Ok(mistakes)
 }
 
-/// The text without a byte order mark and with `\n` between lines, whatever an editor or a checkout has made of it.
+/// The text with `\n` between lines, whatever an editor or a checkout has made of it.
 pub(crate) fn with_plain_line_ends(text: &str) -> String {
-    text.trim_start_matches('\u{feff}').replace("\r\n", "\n")
+    text.replace("\r\n", "\n")
 }
 
 #[derive(Deserialize)]

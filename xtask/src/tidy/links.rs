@@ -2,6 +2,8 @@
 
 use std::path::{Component, Path, PathBuf};
 
+use pulldown_cmark::{Event, LinkType, Options, Parser, Tag, TagEnd};
+
 use crate::tidy::finding::Finding;
 use crate::tidy::tree::Tree;
 
@@ -17,34 +19,18 @@ pub(crate) fn check(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-/// The targets of inline links outside code, with their lines.
+/// The targets of links and images, with their lines.
 pub(crate) fn links(text: &str) -> Vec<(usize, String)> {
-    let mut links = Vec::new();
-    // Inline code may span the lines of a paragraph.
-    let mut in_code = false;
-    for (line, text) in prose(text) {
-        let outside = text.split('`').skip(usize::from(in_code)).step_by(2);
-        in_code ^= !text.matches('`').count().is_multiple_of(2);
-        in_code &= !text.trim().is_empty();
-        let text = outside.collect::<Vec<_>>().join("``");
-        for (at, _) in text.match_indices("](") {
-            let rest = &text[at + 2..];
-            let target = rest.split([')', ' ']).next().unwrap_or_default();
-            links.push((line, target.to_owned()));
-        }
-    }
-    links
+    let targets = parse(text).into_offset_iter().filter_map(|(event, range)| match event {
+        Event::Start(Tag::Link { link_type: LinkType::Email, .. }) => None,
+        Event::Start(Tag::Link { dest_url, .. } | Tag::Image { dest_url, .. }) => Some((range.start, dest_url)),
+        _ => None,
+    });
+    targets.map(|(start, target)| (text[..start].matches('\n').count() + 1, target.into_string())).collect()
 }
 
-/// Lines outside fenced code, with their numbers.
-fn prose(text: &str) -> impl Iterator<Item = (usize, &str)> {
-    let mut in_code = false;
-    let lines = text.lines().enumerate().filter(move |(_, line)| {
-        let is_fence = line.trim_start().starts_with("```");
-        in_code ^= is_fence;
-        !in_code && !is_fence
-    });
-    lines.map(|(at, line)| (at + 1, line))
+fn parse(text: &str) -> Parser<'_> {
+    Parser::new_ext(text, Options::ENABLE_TABLES)
 }
 
 fn broken(tree: &Tree, from: &str, target: &str) -> Option<String> {
@@ -58,7 +44,8 @@ fn broken(tree: &Tree, from: &str, target: &str) -> Option<String> {
         return (heading.is_some() || !is_folder()).then(|| format!("`{target}` leads to nothing"));
     };
     let heading = heading?;
-    (!headings(&file.text).any(|anchor| anchor == heading)).then(|| format!("`{path}` has no heading `#{heading}`"))
+    (!anchors(&file.text).iter().any(|anchor| anchor == heading))
+        .then(|| format!("`{path}` has no heading `#{heading}`"))
 }
 
 fn resolve(from: &str, target: &str) -> String {
@@ -74,12 +61,21 @@ fn resolve(from: &str, target: &str) -> String {
 }
 
 /// The anchors that code forges give to headings.
-fn headings(text: &str) -> impl Iterator<Item = String> + '_ {
-    prose(text).filter(|(_, line)| line.starts_with('#')).map(|(_, line)| {
-        let title = line.trim_start_matches('#').trim().to_lowercase();
-        let kept = title.chars().filter(|c| c.is_alphanumeric() || matches!(c, ' ' | '-' | '_'));
-        kept.map(|c| if c == ' ' { '-' } else { c }).collect()
-    })
+fn anchors(text: &str) -> Vec<String> {
+    let mut anchors = Vec::new();
+    let mut title = String::new();
+    for event in parse(text) {
+        match event {
+            Event::Start(Tag::Heading { .. }) => title.clear(),
+            Event::Text(part) | Event::Code(part) => title.push_str(&part),
+            Event::End(TagEnd::Heading(_)) => {
+                title.retain(|c| c.is_alphanumeric() || matches!(c, ' ' | '-' | '_'));
+                anchors.push(title.to_lowercase().replace(' ', "-"));
+            }
+            _ => {}
+        }
+    }
+    anchors
 }
 
 #[cfg(test)]
@@ -123,6 +119,19 @@ mod tests {
     #[test]
     fn a_link_after_code_that_spans_two_lines_is_checked() {
         assert_eq!(check(&Tree::of_files(&[("a.md", "`ipfs\nadd` and [b](#b)\n")])).len(), 1);
+    }
+
+    #[test]
+    fn images_reference_links_and_links_in_tables_are_checked() {
+        let page = "![a](a.svg)\n\n[b][label]\n\n| c |\n|---|\n| [c](c.md) |\n\n<me@example.org>\n\n[label]: b.md\n";
+        let findings = check(&Tree::of_files(&[("a.md", page)]));
+        assert_eq!(Vec::from_iter(findings.iter().map(|finding| &finding.place)), ["a.md:1", "a.md:3", "a.md:7"]);
+    }
+
+    #[test]
+    fn an_anchor_has_the_text_of_a_link_in_its_heading() {
+        let page = "# See [the *web*](https://example.org)\n[a](#see-the-web)\n";
+        assert_eq!(check(&Tree::of_files(&[("a.md", page)])), []);
     }
 
     #[test]

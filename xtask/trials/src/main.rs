@@ -11,6 +11,7 @@ mod s3;
 
 mod examples;
 mod proxy;
+mod varint;
 
 use std::process::ExitCode;
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use percent_encoding::percent_decode_str;
 use xtask::live::reply::Reply;
 
 #[derive(Clone, Debug)]
@@ -125,22 +126,10 @@ fn between_replies(theirs: &Reply, ours: &Reply) -> Vec<String> {
     let form = Form::of(theirs);
     let names = HEADERS_OF_ALL.iter().chain(HEADERS_OF_CONTENT.iter().filter(|_| form != Form::Notice));
     let differing = names.filter(|name| form.header(theirs, name) != form.header(ours, name));
-    let is_encoded = percent_decoded(ours.header("x-ipfs-path")) == theirs.header("x-ipfs-path").as_bytes();
+    let is_encoded = percent_decode_str(ours.header("x-ipfs-path")).eq(theirs.header("x-ipfs-path").bytes());
     let differing = differing.filter(|name| !(**name == "x-ipfs-path" && is_encoded));
     let headers = differing.map(|name| contrast(name, theirs.header(name), ours.header(name)));
     headers.chain(first_difference("body", form.body(theirs), form.body(ours))).collect()
-}
-
-fn percent_decoded(text: &str) -> Vec<u8> {
-    let mut parts = text.split('%');
-    let mut bytes = Vec::from(parts.next().unwrap_or_default());
-    for part in parts {
-        let escape = part.split_at_checked(2).and_then(|(hex, rest)| Some((u8::from_str_radix(hex, 16).ok()?, rest)));
-        let (byte, rest) = escape.unwrap_or((b'%', part));
-        bytes.push(byte);
-        bytes.extend(rest.bytes());
-    }
-    bytes
 }
 
 fn sorted(list: &str, separator: char) -> String {

@@ -4,6 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
+use encoding_rs::UTF_8;
 
 /// A line of the table.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,15 +43,15 @@ pub(crate) fn read(folder: &Path, only: &str) -> Result<Vec<Case>> {
     names.sort();
     let mut cases = Vec::new();
     for name in names.iter().filter(|name| name.ends_with(".txt")) {
-        let text = fs::read_to_string(folder.join(name)).with_context(|| format!("can't read {name}"))?;
-        cases.extend(parse(name, &text, only)?);
+        let bytes = fs::read(folder.join(name)).with_context(|| format!("can't read {name}"))?;
+        cases.extend(parse(name, &UTF_8.decode(&bytes).0, only)?);
     }
     ensure!(!cases.is_empty(), "no case in {} has the text {only:?}", folder.display());
     Ok(cases)
 }
 
 pub(crate) fn parse(name: &str, text: &str, only: &str) -> Result<Vec<Case>> {
-    let lines: Vec<_> = (1..).zip(text.trim_start_matches('\u{feff}').lines().map(str::trim)).collect();
+    let lines: Vec<_> = (1..).zip(text.lines().map(str::trim)).collect();
     let paragraphs = lines.split(|(_, line)| line.is_empty());
     let chosen = paragraphs.filter(|lines| name.contains(only) || lines.iter().any(|(_, line)| line.contains(only)));
     let lines = chosen.flatten().filter(|(_, line)| !line.starts_with('#'));
@@ -79,9 +80,9 @@ pub(crate) const FOLDER: &str = "tests/clients/table";
 
 #[cfg(test)]
 mod tests {
-    use super::{Kind, parse};
+    use super::{Kind, fs, parse, read};
 
-    const TEXT: &str = "\u{feff}# Two\r\nok ipfs add a\r\nfail [why] ipfs cat b\r\n\r\n404 GET /c\r\n";
+    const TEXT: &str = "# Two\r\nok ipfs add a\r\nfail [why] ipfs cat b\r\n\r\n404 GET /c\r\n";
 
     #[test]
     fn a_line_names_the_outcome_and_perhaps_a_reason() {
@@ -90,6 +91,13 @@ mod tests {
         assert_eq!(kinds, [(Kind::Command, "ok"), (Kind::Command, "fail"), (Kind::Request, "404")]);
         assert_eq!((cases[1].reason.as_deref(), cases[1].text.as_str()), (Some("why"), "ipfs cat b"));
         assert!(parse("a.txt", "\nipfs add a", "").unwrap_err().to_string().starts_with("a.txt:2"));
+    }
+
+    #[test]
+    fn a_file_may_begin_with_a_byte_order_mark() {
+        let directory = tempfile::tempdir().unwrap();
+        fs::write(directory.path().join("a.txt"), format!("\u{feff}{TEXT}")).unwrap();
+        assert_eq!(read(directory.path(), "").unwrap(), parse("a.txt", TEXT, "").unwrap());
     }
 
     #[test]

@@ -1,9 +1,8 @@
 //! The denylist rules and the requests of one seed. Each seed has its own tree or domain, so all share one list.
 
-use std::fmt::Write as _;
-
 use anyhow::Result;
 use cid::Cid;
+use data_encoding::HEXLOWER;
 use multihash_codetable::{Code, MultihashDigest};
 
 use crate::cluster::dice::Dice;
@@ -100,13 +99,7 @@ impl Subject {
         let hash = |text: String| Code::Sha2_256.digest(text.as_bytes());
         Ok(match dice.below(6) {
             0 => format!("//{}", Cid::new_v0(hash(format!("{}{slash}{name}", self.hashed)))?),
-            1 => {
-                let mut rule = "//".to_owned();
-                for byte in hash(format!("{}/{name}", self.legacy)).digest() {
-                    write!(rule, "{byte:02x}")?;
-                }
-                rule
-            }
+            1 => format!("//{}", HEXLOWER.encode(hash(format!("{}/{name}", self.legacy)).digest())),
             _ => {
                 let start = pick(dice, &self.plain);
                 let end =

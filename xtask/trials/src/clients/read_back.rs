@@ -8,9 +8,12 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use cid::Cid;
+use data_encoding::HEXLOWER;
 use multihash_codetable::{Code, MultihashDigest as _};
 use serde::Deserialize;
 use xtask::live::reply::Reply;
+
+use crate::varint::{self, delimited};
 
 /// Checks each line of `list`, which `store.js` or `store.py` wrote, and reports all failures.
 pub(crate) fn check(gateway: SocketAddr, list: &Path) -> Result<()> {
@@ -53,8 +56,7 @@ fn check_block(cid: &Cid, block: &[u8]) -> Result<()> {
 }
 
 fn check_file(sha256: &str, file: &[u8]) -> Result<()> {
-    let digits: Vec<String> = Code::Sha2_256.digest(file).digest().iter().map(|byte| format!("{byte:02x}")).collect();
-    ensure!(digits.concat() == sha256, "the file has other bytes");
+    ensure!(HEXLOWER.encode(Code::Sha2_256.digest(file).digest()) == sha256, "the file has other bytes");
     Ok(())
 }
 
@@ -90,32 +92,15 @@ fn car_header(root: &Cid) -> Result<Vec<u8>> {
 fn fields(mut message: &[u8], number: usize) -> Result<Vec<&[u8]>> {
     let mut values = Vec::new();
     while !message.is_empty() {
-        let key = varint(&mut message)?;
+        let key = varint::take(&mut message)?;
         match key & 7 {
-            0 => _ = varint(&mut message)?,
+            0 => _ = varint::take(&mut message)?,
             2 if key >> 3 == number => values.push(delimited(&mut message)?),
             2 => _ = delimited(&mut message)?,
             other => bail!("DAG-PB has no wire type {other}"),
         }
     }
     Ok(values)
-}
-
-fn delimited<'a>(bytes: &mut &'a [u8]) -> Result<&'a [u8]> {
-    let length = varint(bytes)?;
-    bytes.split_off(..length).context("the data is truncated")
-}
-
-fn varint(bytes: &mut &[u8]) -> Result<usize> {
-    let mut value = 0;
-    for shift in (0..usize::BITS).step_by(7) {
-        let byte = *bytes.split_off_first().context("the data is truncated")?;
-        value |= usize::from(byte & 0x7f) << shift;
-        if byte < 0x80 {
-            return Ok(value);
-        }
-    }
-    bail!("a varint is too long")
 }
 
 const DAG_PB: u64 = 0x70;

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use cid::Cid;
 use multihash_codetable::{Code, MultihashDigest};
 
 use crate::cluster::dice::Dice;
+use crate::varint;
 
 /// A root with all blocks below.
 #[derive(Clone, Debug)]
@@ -92,7 +93,7 @@ impl Graph {
         let sections = self.blocks.iter().map(|(cid, bytes)| [&cid.to_bytes()[..], bytes].concat());
         let mut car = Vec::new();
         for section in [header].into_iter().chain(sections) {
-            car.extend(varint(section.len()));
+            car.extend(varint::encode(section.len()));
             car.extend(section);
         }
         car
@@ -111,24 +112,15 @@ pub(crate) fn raw(cid: &Cid) -> Cid {
 
 /// The [`raw`] names of the blocks in a CAR file, whose bytes are verified.
 pub(crate) fn blocks_in(mut car: &[u8]) -> Result<Vec<Cid>> {
-    section(&mut car)?;
+    varint::delimited(&mut car)?;
     let mut blocks = Vec::new();
     while !car.is_empty() {
-        let mut bytes = section(&mut car)?;
+        let mut bytes = varint::delimited(&mut car)?;
         let cid = Cid::read_bytes(&mut bytes)?;
         ensure!(*cid.hash() == Code::Sha2_256.digest(bytes), "wrong bytes for {cid}");
         blocks.push(raw(&cid));
     }
     Ok(blocks)
-}
-
-fn section<'a>(car: &mut &'a [u8]) -> Result<&'a [u8]> {
-    let last = car.iter().take(4).position(|byte| *byte < 128).context("a CAR file lacks a length")?;
-    let (digits, rest) = car.split_at(last + 1);
-    let length = digits.iter().rev().fold(0, |length, byte| length << 7 | usize::from(byte & 127));
-    let (section, rest) = rest.split_at_checked(length).context("a CAR file breaks off")?;
-    *car = rest;
-    Ok(section)
 }
 
 fn link(cid: &Cid) -> Vec<u8> {
@@ -145,21 +137,11 @@ fn head(major: u8, number: usize) -> Vec<u8> {
 
 /// A field of a Protocol Buffers message.
 fn number_field(field: u8, number: usize) -> Vec<u8> {
-    [vec![field << 3], varint(number)].concat()
+    [vec![field << 3], varint::encode(number)].concat()
 }
 
 fn bytes_field(field: u8, bytes: &[u8]) -> Vec<u8> {
-    [&[field << 3 | 2], &varint(bytes.len())[..], bytes].concat()
-}
-
-fn varint(mut number: usize) -> Vec<u8> {
-    let mut bytes = Vec::new();
-    while 128 <= number {
-        bytes.push(number as u8 | 128);
-        number >>= 7;
-    }
-    bytes.push(number as u8);
-    bytes
+    [&[field << 3 | 2], &varint::encode(bytes.len())[..], bytes].concat()
 }
 
 const RAW: u64 = 0x55;
