@@ -14,15 +14,14 @@ use openraft::alias::{DefaultEntryOf, EntryOf, LogIdOf, SnapshotMetaOf, Snapshot
 use openraft::entry::RaftEntry;
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::impls::leader_id_adv::LeaderId;
-use openraft::impls::{BoxedErrorSource, InlineBatch, OneshotResponder};
+use openraft::impls::{BoxedErrorSource, ChangeMembers, InlineBatch, Membership, OneshotResponder, TokioRuntime};
 use openraft::network::RPCOption;
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, VoteRequest, VoteResponse};
+use openraft::raft::{AppendEntriesRequest, AppendResult, SnapshotResponse, VoteRequest, VoteResponse, WriteOption};
 use openraft::storage::{EntryResponder, IOFlushed, RaftLogStorage, RaftStateMachine};
 use openraft::{
     Config, EntryPayload, LogState, Raft, RaftLogReader, RaftNetworkFactory, RaftNetworkV2, RaftSnapshotBuilder,
     RaftTypeConfig, SnapshotPolicy, Vote,
 };
-use openraft_rt_tokio::TokioRuntime;
 
 use crate::drivers::{APPEND_ENTRIES_MAX, ELECTION, Group, LOG_ENTRIES_MAX, Tally};
 
@@ -36,7 +35,9 @@ impl RaftTypeConfig for Types {
     type NodeId = u64;
     type Node = ();
     type Term = u64;
-    type Payload = EntryPayload<Command, u64, ()>;
+    type Membership = Membership<u64, ()>;
+    type MembershipEdit = ChangeMembers<u64, ()>;
+    type Payload = EntryPayload<Command, Self::Membership>;
     type LeaderId = LeaderId<u64, u64>;
     type Vote = Vote<Self::LeaderId>;
     type Entry = DefaultEntryOf<Self>;
@@ -103,7 +104,7 @@ impl Group for Theirs {
 
     async fn propose_many(&self, commands: Vec<Bytes>) -> Result<()> {
         let [leader, ..] = self.nodes.get().context("the nodes run")?;
-        let mut results = leader.client_write_many(commands.into_iter().map(Command)).await?;
+        let mut results = leader.client_write_many(commands.into_iter().map(Command), WriteOption::default()).await?;
         while let Some(result) = results.next().await {
             result??;
         }
@@ -153,7 +154,7 @@ impl RaftNetworkV2<Types> for Line {
         &mut self,
         request: AppendEntriesRequest<Types>,
         _: RPCOption,
-    ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
+    ) -> Result<AppendResult<Types>, RPCError<Types>> {
         self.node()?.append_entries(request).await.map_err(|error| unreachable(&error).into())
     }
 
