@@ -1,8 +1,9 @@
 //! Runs the importer of a restore without storing anything, so that every command accepts the same catalogs.
 
 use blockraft_catalog::dump::{DumpImporter, DumpPage};
-use blockraft_catalog::table::{FlushError, Pair, ReadError, WriteError};
-use blockraft_catalog::{Catalog, KeyRange, Table, View, WriteBatch};
+use blockraft_catalog::{Catalog, Table};
+use blockraft_table::table::{FlushError, Pair, ReadError, WriteError};
+use blockraft_table::{KeyRange, View, WriteBatch};
 use blockraft_types::{ChainDigest, GroupId};
 
 use crate::error::Cause;

@@ -6,3 +6,4 @@ pub mod session;
 pub mod sessions;
 
 pub(crate) mod import_holder;
+pub(crate) mod session_code;

@@ -10,24 +10,23 @@ use crate::callers::imports::{ImportLimits, Imports, ImportsRun};
 use crate::callers::sessions::{SessionLimits, Sessions, SessionsRun};
 use crate::cold::run::ColdRun;
 use crate::cold::tier::Tier;
-use crate::commands::command::Request;
-use crate::commands::graph_command::AnyRequest;
+use crate::commands::graph_command::Request;
 use crate::copies::journal;
 use crate::copies::snapshot::{InstallError, Manifest, SnapshotImportError, SnapshotImporter};
 use crate::graph::dag::DagRun;
 use crate::lists::update::update_index;
 use crate::outcomes::applied::{Applied, ApplyError};
-use crate::outcomes::graph_outcome::AppliedAny;
-use crate::pins::gradual::{GradualRun, StepLimits};
-use crate::pins::pin::PinLimits;
+use crate::pins::gradual::GradualRun;
+use crate::pins::pin::{PinLimits, StepLimits};
 use crate::pins::totals::TotalsRecord;
 use crate::reader::CatalogReader;
 use crate::run::{Ran, Run};
 use crate::storage::flusher::CatalogFlusher;
 use crate::storage::keys::{Keys, Kind};
 use crate::storage::record::{DecodeRecordError, LoadError, decode, encode};
-use crate::storage::row::{CatalogState, Graphs, Slot, StateRecord};
+use crate::storage::row::{CatalogState, Slot};
 use crate::storage::shared::Shared;
+use crate::storage::state_record::StateRecord;
 use blockraft_table::table::{Change, KeyRange, ReadError, Table, View, WriteBatch, WriteError};
 
 /// The replicated state machine of one group: the set of visible blocks.
@@ -49,7 +48,6 @@ pub struct Catalog<T: Table> {
     /// The entry with the first [`CollectOlder`](crate::GraphCommand::CollectOlder).
     collects_since: Option<LogIndex>,
     step_limits: StepLimits,
-    graphs: Graphs,
     tier: Option<Tier>,
     installed: Option<Position>,
     /// `Failed` for good after the first failed write: the content of the table is unknown from then on.
@@ -112,7 +110,7 @@ impl<T: Table> Catalog<T> {
     /// The table holds the catalog of another log or of a newer release, is damaged, or can't be read or written.
     pub fn open(table: T, group: GroupId, genesis: ChainDigest) -> Result<Self, OpenError> {
         let keys = Keys::of(group);
-        let StateRecord { state, slot, graphs, .. } = read_state(table.view().as_ref(), keys, genesis)?;
+        let StateRecord { state, slot, .. } = read_state(table.view().as_ref(), keys, genesis)?;
         let membership = read_record(table.view().as_ref(), &keys.membership())?;
         let installed = read_record(table.view().as_ref(), &keys.installed())?;
         let keys = keys.in_slot(slot);
@@ -133,7 +131,6 @@ impl<T: Table> Catalog<T> {
             import_limits: ImportLimits::FORMAT,
             collects_since,
             step_limits: StepLimits::FORMAT,
-            graphs,
             tier,
             installed,
             writes: Writes::Sound,
@@ -209,18 +206,9 @@ impl<T: Table> Catalog<T> {
             LoadError::Table(source) => InstallError::Read { source },
             LoadError::Record(source) => InstallError::Clients { source },
         })?;
-        let bonds = KeyRange { first: &keys.first(Kind::Bonds), end: &keys.end(Kind::Bonds) };
-        let bonds = view.scan(bonds, 1).map_err(|source| InstallError::Read { source })?;
-        let totals = view.get(&keys.totals()).map_err(|source| InstallError::Read { source })?;
         let tier = view.get(&keys.first(Kind::Tier)).map_err(|source| InstallError::Read { source })?;
         drop(view);
         let tier = tier.map(|tier| decode(&tier)).transpose().map_err(|source| InstallError::Clients { source })?;
-        let graphs = match totals {
-            _ if tier.is_some() => Graphs::Cold,
-            Some(record) => TotalsRecord::decode(&record).map_err(|source| InstallError::Clients { source })?.graphs(),
-            None if bonds.is_empty() && imports.is_empty() => Graphs::Never,
-            None => Graphs::Ever,
-        };
         let membership_key = self.keys.membership();
         let changes = vec![
             Change::Remove { key: self.keys.next() },
@@ -228,10 +216,7 @@ impl<T: Table> Catalog<T> {
                 Some(membership) => Change::Set { key: membership_key, value: encode(membership) },
                 None => Change::Remove { key: membership_key },
             },
-            Change::Set {
-                key: self.keys.state(),
-                value: StateRecord { genesis: self.genesis, state, slot, graphs }.encode(),
-            },
+            Change::Set { key: self.keys.state(), value: StateRecord { genesis: self.genesis, state, slot }.encode() },
             Change::Set { key: self.keys.installed(), value: encode(&position) },
         ];
         self.shared.expect_import(collects_since.and_then(|_| imports.newest()));
@@ -245,7 +230,7 @@ impl<T: Table> Catalog<T> {
             return Err(InstallError::Flush { source });
         }
         (self.state, self.keys, self.membership) = (state, keys, membership);
-        (self.sessions, self.imports, self.graphs) = (sessions, imports, graphs);
+        (self.sessions, self.imports) = (sessions, imports);
         (self.collects_since, self.tier) = (collects_since, tier);
         self.shared.set_import(self.newest_import());
         self.installed = Some(position);
@@ -310,15 +295,6 @@ impl<T: Table> Catalog<T> {
         CatalogFlusher::new(Arc::clone(&self.shared))
     }
 
-    /// Applies one committed entry; see [`apply_many`](Self::apply_many).
-    ///
-    /// # Errors
-    /// As [`apply_many`](Self::apply_many).
-    pub fn apply(&mut self, entry: &Entry) -> Result<Applied, ApplyError> {
-        let applied = self.apply_many(core::slice::from_ref(entry))?;
-        Ok(applied.into_iter().next().expect("apply_many answers for each entry"))
-    }
-
     /// Applies committed entries in one batch of the table, together with the new position. A batch ends early only after
     /// an entry that begins an [audit](crate::audit), or once it has the records of tens of thousands of blocks.
     ///
@@ -329,44 +305,22 @@ impl<T: Table> Catalog<T> {
     /// the position that a [`flush`](CatalogFlusher::flush) returned. The call takes memory in proportion to the
     /// entries and to the blocks that their pins cover.
     ///
+    /// `decoded` is called once per entry, in order. It returns the [decoded](crate::batch::decode) body if the caller
+    /// already has it, and otherwise `None`.
+    ///
     /// # Errors
     /// See [`ApplyError`]: every variant is a reason to stop.
-    pub fn apply_many(&mut self, entries: &[Entry]) -> Result<Vec<Applied>, ApplyError> {
-        self.apply_decoded(entries, |_| None)
-    }
-
-    /// Like [`apply_many`](Self::apply_many), for a caller that has already decoded bodies: `requests` returns the
-    /// result of [decoding](crate::batch::decode) the body of an entry, or `None`.
-    ///
-    /// `requests` is called once per entry, in order.
-    ///
-    /// # Errors
-    /// As [`apply_many`](Self::apply_many).
-    pub fn apply_decoded(
+    pub fn apply(
         &mut self,
         entries: &[Entry],
-        mut requests: impl FnMut(&Entry) -> Option<Vec<Request>>,
+        mut decoded: impl FnMut(&Entry) -> Option<Vec<Request>>,
     ) -> Result<Vec<Applied>, ApplyError> {
-        let requests = |entry: &Entry| Some(requests(entry)?.into_iter().map(AnyRequest::from).collect());
-        Ok(self.apply_any(entries, requests)?.into_iter().map(Applied::from).collect())
-    }
-
-    /// Like [`apply_decoded`](Self::apply_decoded), with the outcomes of all commands: `requests` returns the result of
-    /// [decoding any batch](crate::batch::decode_any), or `None`.
-    ///
-    /// # Errors
-    /// As [`apply_many`](Self::apply_many).
-    pub fn apply_any(
-        &mut self,
-        entries: &[Entry],
-        mut requests: impl FnMut(&Entry) -> Option<Vec<AnyRequest>>,
-    ) -> Result<Vec<AppliedAny>, ApplyError> {
         if self.writes == Writes::Failed || self.shared.flush_failed() {
             return Err(ApplyError::Stopped);
         }
         let mut applied = Vec::with_capacity(entries.len());
         while applied.len() < entries.len() {
-            self.apply_batch(&entries[applied.len()..], &mut requests, &mut applied)?;
+            self.apply_batch(&entries[applied.len()..], &mut decoded, &mut applied)?;
         }
         Ok(applied)
     }
@@ -376,13 +330,12 @@ impl<T: Table> Catalog<T> {
     fn apply_batch(
         &mut self,
         mut entries: &[Entry],
-        requests: &mut impl FnMut(&Entry) -> Option<Vec<AnyRequest>>,
-        applied: &mut Vec<AppliedAny>,
+        decoded: &mut impl FnMut(&Entry) -> Option<Vec<Request>>,
+        applied: &mut Vec<Applied>,
     ) -> Result<(), ApplyError> {
         let mut run = Run {
             keys: self.keys,
             state: self.state,
-            graphs: self.graphs,
             dag: DagRun::on(self.shared.table().view(), self.keys, self.shared.pin_limits()),
             gradual: GradualRun::on(self.keys, self.step_limits),
             cold: ColdRun::on(self.keys, self.tier.clone()),
@@ -391,7 +344,7 @@ impl<T: Table> Catalog<T> {
             collects_since: self.collects_since,
         };
         for (place, entry) in entries.iter().enumerate() {
-            applied.push(run.apply(entry, requests(entry))?);
+            applied.push(run.apply(entry, decoded(entry))?);
             if run.begins_audit() || CACHED_MAX < run.dag.cached_records() + run.gradual.shares.len() {
                 entries = &entries[..=place];
                 break;
@@ -401,7 +354,7 @@ impl<T: Table> Catalog<T> {
         update_index(&mut run.gradual, &run.dag).map_err(|source| ApplyError::Row { position, source })?;
         let begins_audit = run.begins_audit();
         self.shared.note(run.underflows());
-        let Ran { state, graphs, sessions, imports, collects_since, newest_import, changed_pins, tier, mut batch } =
+        let Ran { state, sessions, imports, collects_since, newest_import, changed_pins, tier, mut batch } =
             run.finish(self.genesis, self.shared.slot());
         let states = [(self.state.position.index, self.tier.as_ref()), (state.position.index, tier.as_ref())];
         journal::write(self.keys, states, &mut batch.changes);
@@ -420,7 +373,7 @@ impl<T: Table> Catalog<T> {
         }
         self.shared.set_import(newest_import);
         self.shared.change_pins(&changed_pins);
-        (self.state, self.graphs, self.collects_since) = (state, graphs, collects_since);
+        (self.state, self.collects_since) = (state, collects_since);
         self.tier = tier;
         self.sessions.take(sessions);
         self.imports.take(imports);
@@ -468,7 +421,7 @@ fn read_state(view: &dyn View, keys: Keys, genesis: ChainDigest) -> Result<State
             return Err(OpenError::StateMissing);
         }
         let state = CatalogState { position: Position::ZERO, chain: genesis, blocks: 0, bytes: 0 };
-        return Ok(StateRecord { genesis, state, slot: Slot::First, graphs: Graphs::Never });
+        return Ok(StateRecord { genesis, state, slot: Slot::First });
     };
     let record = StateRecord::decode(&record).map_err(|source| OpenError::State { source })?;
     if record.genesis != genesis {

@@ -2,8 +2,6 @@
 
 pub(crate) mod author;
 pub mod batch;
-#[doc(hidden)]
-pub mod batch_version;
 pub(crate) mod cluster_version;
 pub mod command;
 pub mod graph_command;

@@ -29,7 +29,7 @@
 //!
 //! ```
 //! use blockraft_blocks::{Block, HashCode};
-//! use blockraft_catalog::{BatchLimits, Catalog, Command, PayloadChange, MemoryTable, Outcome, Settled, batch};
+//! use blockraft_catalog::{AnyOutcome, BatchLimits, Catalog, Command, MemoryTable, Outcome, PayloadChange, Settled, batch};
 //! use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, LogIndex, Position, Term};
 //!
 //! let genesis = ChainDigest::from_bytes([7; 16]);
@@ -41,9 +41,9 @@
 //! let position = Position { term: Term(1), index: LogIndex(1) };
 //! let digest = BodyDigest::of(&body);
 //! let head = EntryHead::chained(genesis, position, EntryKind::Command, body.len() as u32, digest);
-//! let applied = catalog.apply(&Entry { head, body })?;
+//! let applied = catalog.apply(&[Entry { head, body }], |_| None)?.remove(0);
 //!
-//! assert_eq!(applied.outcomes, [Settled { outcome: Outcome::Created, position }]);
+//! assert_eq!(applied.outcomes, [AnyOutcome::Basic(Settled { outcome: Outcome::Created, position })]);
 //! assert!(matches!(applied.effects[..], [PayloadChange::Live { length: 5, .. }]));
 //! let row = catalog.reader().visible(block.multihash())?;
 //! assert_eq!((row.position, row.value.map(|row| row.created)), (position, Some(position)));
@@ -75,7 +75,7 @@
 //! - Sessions: 4,096, with 4,096 outcomes in each and 131,072 in all. Beyond a limit the least recently used session
 //!   expires.
 //! - Imports: 1,024. Further imports are rejected.
-//! - Links: 4,032 KiB per vertex (before batch version 5, 10,000 links and 512 KiB), and 4 codecs per block.
+//! - Links: 4,032 KiB per vertex, and 4 codecs per block.
 //! - Steps of gradual pins: 1,024 vertices, and 10,000 links before the last vertex. A batch has at most 16 steps. The
 //!   number of steps and pins is not limited.
 //! - Immediate recursive pins: 65,536 vertices with 1,048,576 links. The I/O needed to add or remove such a pin is
@@ -102,8 +102,6 @@ mod sharing;
 mod storage;
 
 pub use callers::{clients, imports, session, sessions};
-#[doc(hidden)]
-pub use commands::batch_version;
 pub use commands::{batch, command, graph_command, names};
 pub use copies::{dump, pin_records, snapshot};
 pub use graph::{bond, cover, links, reach, vertex};
@@ -114,7 +112,7 @@ pub use references::settings_records;
 pub use references::{inline_record, reference, reference_reader};
 pub use storage::{flusher, moment, record, row, row_names};
 
-pub use blockraft_table::{Change, KeyRange, MemoryTable, Table, View, WriteBatch, memory, suite, table};
+pub use blockraft_table::{MemoryTable, Table};
 
 pub use callers::clients::Clients;
 pub use callers::import_holder::ImportHolder;
@@ -125,8 +123,8 @@ pub use catalog::{Catalog, OpenError};
 pub use commands::author::Author;
 pub use commands::batch::{BatchBuilder, BatchLimits};
 pub use commands::cluster_version::ClusterVersion;
-pub use commands::command::{Command, Request};
-pub use commands::graph_command::{AnyCommand, AnyRequest, GraphCommand};
+pub use commands::command::Command;
+pub use commands::graph_command::{AnyCommand, GraphCommand, Request};
 pub use commands::names::Names;
 pub use commands::pin_update::PinUpdate;
 pub use commands::request_command::{Authored, NewPin, PinModes, PinNames, PinSelection, RequestCommand};
@@ -147,23 +145,20 @@ pub use outcomes::answers::{
     CollectOutcome, DeleteOutcome, EndImportOutcome, ExpireImportOutcome, ForeignOutcome, KeepImportOutcome,
     LinkOutcome, NoopOutcome, OpenImportOutcome, OpenSessionOutcome, PinOutcome, PutOutcome, TurnRefusal, UnpinOutcome,
 };
-#[doc(hidden)]
-pub use outcomes::applied::PayloadChange as Effect;
 pub use outcomes::applied::{Applied, ApplyError, PayloadChange};
-pub use outcomes::graph_outcome::{AnyOutcome, AppliedAny, GraphOutcome};
+pub use outcomes::graph_outcome::{AnyOutcome, GraphOutcome};
 pub use outcomes::outcome::{Outcome, Settled};
 pub use owners::change::{OwnerChange, OwnerUpdate, Uploads};
 pub use owners::owner::{InvalidOwner, Owner};
 pub use owners::record::{GRANTS_MAX, OwnerRecord, OwnerUsage};
 pub use owners::waste::Waste;
-pub use pins::gradual::StepLimits;
 pub use pins::gradual_pin::{GradualPin, PinPhase, PinSize};
 pub use pins::label::Label;
 pub use pins::notes::{Notes, ORDER_NOTE};
-pub use pins::pin::{PinLimits, PinMode};
+pub use pins::pin::{PinLimits, PinMode, StepLimits};
 pub use pins::pin_changes::ChangedPins;
-pub use pins::pin_id::PinId;
-pub use pins::pin_reader::{Hold, ListedPin, PinCursor, PinPage};
+pub use pins::pin_id::{PinCursor, PinId};
+pub use pins::pin_reader::{Hold, ListedPin, PinPage};
 pub use pins::pin_root::PinRoot;
 pub use pins::root_reader::RootPage;
 pub use reader::{AsOf, CatalogReader, Completeness, RowPage};
@@ -178,11 +173,6 @@ pub use storage::flusher::{CatalogFlushError, CatalogFlusher};
 pub use storage::moment::RowError;
 pub use storage::row::{CatalogState, Row};
 pub use storage::row_names::RowNames;
-
-/// The released name of [`SnapshotImportError`].
-pub use copies::snapshot::SnapshotImportError as ImportError;
-/// The released name of [`SnapshotImporter`].
-pub use copies::snapshot::SnapshotImporter as Importer;
 
 #[cfg(test)]
 mod tests;

@@ -4,6 +4,7 @@ use blockraft_types::{Position, Turn};
 
 use crate::callers::imports::ImportsRun;
 use crate::callers::session::Known;
+use crate::callers::session_code::SessionCode;
 use crate::callers::sessions::SessionsRun;
 use crate::commands::cluster_version::ClusterVersion;
 use crate::commands::request_command::RequestCommand;
@@ -12,7 +13,6 @@ use crate::lists::backlog::Backlog;
 use crate::outcomes::graph_outcome::GraphOutcome;
 use crate::outcomes::outcome::{Outcome, Settled};
 use crate::pins::gradual_pin::Holding;
-use crate::pins::pin::PinMode;
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_root::PinRoot;
 use crate::pins::pin_rules::{PinRules, Whose};
@@ -49,7 +49,7 @@ impl RequestRun<'_, '_> {
         match sessions.meet(&turn, self.position.index) {
             Known::Nothing => {
                 let outcome = self.obey(command)?;
-                sessions.settle(&turn, Settled { outcome: code_of(outcome), position: self.position });
+                sessions.settle(&turn, Settled { outcome: SessionCode::of(outcome).stored(), position: self.position });
                 Ok(outcome)
             }
             Known::Settled(first) => self.recall(&command, first),
@@ -136,71 +136,31 @@ impl RequestRun<'_, '_> {
 
     /// The outcome of a repetition. The pin of a repeated request may be gone, and isn't opened again.
     fn recall(&self, command: &RequestCommand, first: Settled) -> Result<GraphOutcome, RowError> {
-        Ok(match (command, first.outcome) {
-            (RequestCommand::OpenImport(holder), Outcome::ImportOpened) => {
+        let refused = GraphOutcome::Refused { outcome: first.outcome };
+        let Some(code) = SessionCode::from_stored(first.outcome) else { return Ok(refused) };
+        Ok(match (command, code) {
+            (RequestCommand::OpenImport(holder), SessionCode::ImportOpenedOrPinKept) => {
                 GraphOutcome::ImportOpened { import: holder.import(first.position.index, 0, self.turn.as_ref()) }
             }
             (
                 RequestCommand::AddPin(request) | RequestCommand::AddPrivatePin(request),
-                Outcome::Pinned | Outcome::AlreadyPinned,
+                SessionCode::PinAdded | SessionCode::AlreadyPinned,
             ) => {
                 match self.pins.joined(request)? {
                     None => GraphOutcome::PinAbsent,
                     // Another client has opened the pin anew.
                     Some((_, pin)) if !request.waits && !pin.notes.includes(&request.notes) => GraphOutcome::PinAbsent,
-                    Some((pin, _)) if first.outcome == Outcome::AlreadyPinned => GraphOutcome::AlreadyPinned { pin },
+                    Some((pin, _)) if code == SessionCode::AlreadyPinned => GraphOutcome::AlreadyPinned { pin },
                     Some((pin, _)) => GraphOutcome::PinExists { pin },
                 }
             }
-            (_, outcome) => {
-                let of_owners = OWNER_CODES.iter().filter(|_| self.concerns_owners(command));
-                let known = of_owners.chain(&CODES).find(|(_, code)| *code == outcome);
-                known.map_or(GraphOutcome::Refused { outcome }, |(known, _)| *known)
+            (_, SessionCode::Done) if !self.concerns_owners(command) => GraphOutcome::Enabled,
+            (_, SessionCode::OwnerAbsent | SessionCode::OverQuota | SessionCode::NotAllowed)
+                if !self.concerns_owners(command) =>
+            {
+                refused
             }
+            (_, code) => code.outcome().unwrap_or(refused),
         })
     }
 }
-
-fn code_of(outcome: GraphOutcome) -> Outcome {
-    match outcome {
-        GraphOutcome::ImportOpened { .. } => Outcome::ImportOpened,
-        GraphOutcome::PinOpened { .. } | GraphOutcome::PinExists { .. } => Outcome::Pinned,
-        GraphOutcome::AlreadyPinned { .. } => Outcome::AlreadyPinned,
-        outcome => CODES
-            .iter()
-            .chain(&OWNER_CODES)
-            .find(|(known, _)| *known == outcome)
-            .map_or(Outcome::Nothing, |(_, code)| *code),
-    }
-}
-
-/// The codes under which a session stores outcomes without an id. The pairs belong to the format.
-///
-/// The released type [`Outcome`] can't get further variants, so some codes have a second meaning here.
-const CODES: [(GraphOutcome, Outcome); 17] = [
-    (GraphOutcome::PinKept, Outcome::ImportOpened),
-    (GraphOutcome::Enabled, Outcome::Nothing),
-    (GraphOutcome::ImportsFull, Outcome::ImportsFull),
-    (GraphOutcome::ImportExpired, Outcome::ImportExpired),
-    (GraphOutcome::Published, Outcome::ImportEnded),
-    (GraphOutcome::ReferenceMoved, Outcome::Linked),
-    (GraphOutcome::ReferenceDiffers, Outcome::TooLarge),
-    (GraphOutcome::OtherNotes, Outcome::TooManyCodecs),
-    (GraphOutcome::PinnedRecursively, Outcome::HeldByPin),
-    (GraphOutcome::PinIncomplete, Outcome::Incomplete),
-    (GraphOutcome::PinComplete, Outcome::ImportKept),
-    (GraphOutcome::PinReleasing, Outcome::HeldByImport),
-    (GraphOutcome::PinAbsent, Outcome::Absent),
-    (GraphOutcome::PinGoesOn { wanted: 0 }, Outcome::Created),
-    (GraphOutcome::PinsRemoved { widest: None }, Outcome::NotPinned),
-    (GraphOutcome::PinsRemoved { widest: Some(PinMode::Direct) }, Outcome::Collected),
-    (GraphOutcome::PinsRemoved { widest: Some(PinMode::Recursive) }, Outcome::Unpinned),
-];
-
-/// As [`CODES`], and before them, for commands with an author or about an owner.
-const OWNER_CODES: [(GraphOutcome, Outcome); 4] = [
-    (GraphOutcome::Done, Outcome::Nothing),
-    (GraphOutcome::OwnerAbsent, Outcome::Deleted),
-    (GraphOutcome::OverQuota, Outcome::AlreadyPresent),
-    (GraphOutcome::NotAllowed, Outcome::SessionOpened),
-];

@@ -12,13 +12,13 @@ use crate::cold::run::ColdRun;
 use crate::cold::stamp::Stamp;
 use crate::cold::tier::Tier;
 use crate::commands::batch;
-use crate::commands::command::{Command, Request};
-use crate::commands::graph_command::{AnyCommand, AnyRequest, GraphCommand};
+use crate::commands::command::Command;
+use crate::commands::graph_command::{AnyCommand, GraphCommand, Request};
 use crate::commands::names::Names;
 use crate::commands::request_command::RequestCommand;
 use crate::graph::dag::{DagRun, Removal};
-use crate::outcomes::applied::{ApplyError, PayloadChange};
-use crate::outcomes::graph_outcome::{AnyOutcome, AppliedAny, GraphOutcome};
+use crate::outcomes::applied::{Applied, ApplyError, PayloadChange};
+use crate::outcomes::graph_outcome::{AnyOutcome, GraphOutcome};
 use crate::outcomes::outcome::{Outcome, Settled};
 use crate::pins::gradual::GradualRun;
 use crate::pins::gradual_pin::GradualPin;
@@ -28,14 +28,14 @@ use crate::pins::pin_rules::PinRules;
 use crate::request_run::RequestRun;
 use crate::storage::keys::Keys;
 use crate::storage::moment::RowError;
-use crate::storage::row::{CatalogState, Graphs, Row, Slot, StateRecord};
+use crate::storage::row::{CatalogState, Row, Slot};
+use crate::storage::state_record::StateRecord;
 use blockraft_table::table::{Change, WriteBatch};
 
 /// The state of a catalog while entries are applied.
 pub(crate) struct Run<'a> {
     pub(crate) keys: Keys,
     pub(crate) state: CatalogState,
-    pub(crate) graphs: Graphs,
     pub(crate) dag: DagRun<'a>,
     pub(crate) gradual: GradualRun,
     pub(crate) cold: ColdRun,
@@ -48,7 +48,6 @@ pub(crate) struct Run<'a> {
 /// The state of a catalog after the last entry, and the changes to write.
 pub(crate) struct Ran {
     pub(crate) state: CatalogState,
-    pub(crate) graphs: Graphs,
     pub(crate) sessions: ChangedSessions,
     pub(crate) imports: ChangedImports,
     pub(crate) collects_since: Option<LogIndex>,
@@ -61,7 +60,7 @@ pub(crate) struct Ran {
 
 impl<'a> Run<'a> {
     /// Applies an entry. The body is decoded here unless the caller passes `decoded`.
-    pub(crate) fn apply(&mut self, entry: &Entry, decoded: Option<Vec<AnyRequest>>) -> Result<AppliedAny, ApplyError> {
+    pub(crate) fn apply(&mut self, entry: &Entry, decoded: Option<Vec<Request>>) -> Result<Applied, ApplyError> {
         let position = entry.head.position;
         let applied = self.state.position;
         if position.index != applied.index.next() || position.term < applied.term {
@@ -76,7 +75,7 @@ impl<'a> Run<'a> {
         let requests = match (&entry.head.kind, decoded) {
             (EntryKind::Command, Some(requests)) => requests,
             (EntryKind::Command, None) => {
-                batch::decode_any(&entry.body).map_err(|source| ApplyError::Undecodable { position, source })?
+                batch::decode(&entry.body).map_err(|source| ApplyError::Undecodable { position, source })?
             }
             (EntryKind::Blank | EntryKind::Membership(_), _) => Vec::new(),
         };
@@ -102,19 +101,17 @@ impl<'a> Run<'a> {
         self.dag.look_ahead_bonds(parents);
         let mut outcomes = Vec::with_capacity(requests.len());
         let mut effects = Vec::with_capacity(requests.len());
-        for (number, AnyRequest { turn, command }) in (0..).zip(requests) {
+        for (number, Request { turn, command }) in (0..).zip(requests) {
             self.dag.begin(self.collects_since.map(|_| position));
             self.cold.begin(Stamp::of(position.index, number));
             if !matches!(command, AnyCommand::Graph(GraphCommand::Cold(_))) {
                 self.cold.outdate_checkpoints();
             }
             let outcome = match command {
-                AnyCommand::Basic(command) => {
-                    self.settle(position, number, Request { turn, command }).map(|(settled, effect)| {
-                        effects.extend(effect);
-                        AnyOutcome::Basic(settled)
-                    })
-                }
+                AnyCommand::Basic(command) => self.settle(position, number, turn, command).map(|(settled, effect)| {
+                    effects.extend(effect);
+                    AnyOutcome::Basic(settled)
+                }),
                 AnyCommand::Graph(GraphCommand::Request(command)) => {
                     self.settle_request(position, number, turn, command).map(AnyOutcome::Graph)
                 }
@@ -129,7 +126,7 @@ impl<'a> Run<'a> {
         }
         self.state.position = position;
         self.state.chain = entry.head.chain;
-        Ok(AppliedAny { position, outcomes, effects })
+        Ok(Applied { position, outcomes, effects })
     }
 
     const fn pins(&mut self) -> PinRules<'_, 'a> {
@@ -141,7 +138,8 @@ impl<'a> Run<'a> {
         &mut self,
         position: Position,
         number: u32,
-        Request { turn, command }: Request,
+        turn: Option<Turn>,
+        command: Command,
     ) -> Result<(Settled, Option<PayloadChange>), RowError> {
         if let Some(turn) = &turn {
             match self.sessions.meet(turn, position.index) {
@@ -161,8 +159,7 @@ impl<'a> Run<'a> {
         Ok((settled, effect))
     }
 
-    /// Like [`settle`](Self::settle). A session stores [`Outcome::Nothing`] for the command, since older releases read
-    /// the records of sessions.
+    /// Like [`settle`](Self::settle). A session stores [`Outcome::Nothing`] for the command, whatever its outcome.
     fn settle_graph(
         &mut self,
         position: Position,
@@ -336,21 +333,17 @@ impl<'a> Run<'a> {
 
     pub(crate) fn finish(self, genesis: ChainDigest, slot: Slot) -> Ran {
         let newest_import = self.newest_import();
-        let Self { keys, state, mut graphs, dag, mut gradual, cold, sessions, imports, collects_since } = self;
+        let Self { keys, state, dag, mut gradual, cold, sessions, imports, collects_since } = self;
         let (sessions, imports) = (sessions.finish(), imports.finish());
-        if dag.has_bonds() || !imports.is_empty() {
-            graphs = graphs.max(Graphs::Ever);
-        }
         let (tier, cold_changes) = cold.finish();
-        graphs = if tier.is_some() { Graphs::Cold } else { gradual.graphs().unwrap_or(graphs) };
         let changed_pins = gradual.take_changed();
         let mut changes = dag.finish(sessions.changes(keys).len() + 1);
         changes.extend(gradual.finish(collects_since));
         changes.extend(cold_changes);
         changes.extend(sessions.changes(keys));
         changes.extend(imports.changes(keys));
-        changes.push(Change::Set { key: keys.state(), value: StateRecord { genesis, state, slot, graphs }.encode() });
+        changes.push(Change::Set { key: keys.state(), value: StateRecord { genesis, state, slot }.encode() });
         let batch = WriteBatch { changes };
-        Ran { state, graphs, sessions, imports, collects_since, newest_import, changed_pins, tier, batch }
+        Ran { state, sessions, imports, collects_since, newest_import, changed_pins, tier, batch }
     }
 }

@@ -10,3 +10,4 @@ pub(crate) mod cache;
 pub(crate) mod keys;
 pub(crate) mod overlay;
 pub(crate) mod shared;
+pub(crate) mod state_record;

@@ -24,6 +24,7 @@ mod lists;
 mod model;
 mod model_dag;
 mod mutated;
+mod old_batches;
 mod outcome_list;
 mod owners;
 mod owners_random;

@@ -5,8 +5,7 @@
 //! yet reported would count as an orphan, and its bytes could be reclaimed while the log still needs them.
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::CatalogReader;
-use blockraft_catalog::table::Table;
+use blockraft_catalog::{CatalogReader, Table};
 use blockraft_exchange::Input;
 use blockraft_exchange::ticket::CheckTicket;
 use parking_lot::Mutex;

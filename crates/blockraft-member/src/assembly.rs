@@ -7,8 +7,7 @@ use std::sync::Arc;
 
 use blockraft_blocks::BlockStore;
 use blockraft_catalog::cold::is_safe_in_bucket;
-use blockraft_catalog::table::Table;
-use blockraft_catalog::{Catalog, CatalogReader, SessionLimits, SnapshotImporter};
+use blockraft_catalog::{Catalog, CatalogReader, SessionLimits, SnapshotImporter, Table};
 use blockraft_driver::{Reconciled, reconcile};
 use blockraft_exchange::{Effect, Exchange, Identity as ExchangeIdentity, Input, Status};
 use blockraft_log::{Anchor, LogState, LogStore};

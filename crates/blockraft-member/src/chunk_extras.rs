@@ -1,11 +1,9 @@
 //! What a chunk of a snapshot carries besides rows: the tables of clients, and records of gradual pins.
 //!
 //! ```text
-//!  the tables alone, as earlier releases read them
+//!  the tables alone, if the chunk has no records
 //!  3 u8 | length of the tables u32 LE | the tables | length of a name u32 LE | name | length of a value u32 LE | value | …
 //! ```
-//!
-//! An earlier release refuses a chunk with records: that release couldn't apply the log behind the snapshot either.
 
 use blockraft_catalog::record::DecodeRecordError;
 use blockraft_catalog::{Clients, PinRecord};

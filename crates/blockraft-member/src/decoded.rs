@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use blockraft_blocks::{Block, Multihash, VouchedBlock};
 use blockraft_catalog::batch::{self, DecodeBatchError};
-use blockraft_catalog::{AnyCommand, AnyRequest, Command};
+use blockraft_catalog::{AnyCommand, Command, Request};
 use blockraft_exchange::Named;
 use blockraft_types::{BodyDigest, Entry, EntryHead, EntryKind};
 use bytes::Bytes;
@@ -20,7 +20,7 @@ use parking_lot::{Mutex, MutexGuard};
 /// The decoded body of an entry.
 #[derive(Debug)]
 pub struct Decoded {
-    requests: Result<Vec<AnyRequest>, DecodeBatchError>,
+    requests: Result<Vec<Request>, DecodeBatchError>,
     /// The inlined blocks, except those that were found to have another hash.
     inlined: Vec<VouchedBlock>,
     /// The number of all inlined blocks.
@@ -48,7 +48,7 @@ impl Decoded {
     /// Decodes a body and hashes the inlined blocks.
     #[must_use]
     pub fn new(body: &Bytes) -> Self {
-        let requests = batch::decode_any(body);
+        let requests = batch::decode(body);
         let verified = Block::verify_many(requests.iter().flatten().filter_map(inlined_in).collect());
         let inlined_count = verified.len();
         let inlined = verified.into_iter().flatten().map(VouchedBlock::from).collect();
@@ -57,7 +57,7 @@ impl Decoded {
 
     /// Decodes a body whose inlined blocks a leader has hashed; `None` unless the body has `digest`.
     fn vouched(digest: BodyDigest, body: &Bytes) -> Option<Self> {
-        let requests = batch::decode_any(body);
+        let requests = batch::decode(body);
         let inlined = requests.iter().flatten().filter_map(inlined_in);
         let inlined: Vec<_> = inlined.map(|(name, bytes)| VouchedBlock::under_other_checksum(name, bytes)).collect();
         // Checked last, the digest also proves the checksums.
@@ -66,7 +66,7 @@ impl Decoded {
 
     /// Decodes a body that inlines exactly the `hashed` blocks, in their order; `None` for any other body.
     fn of_hashed(body: &Bytes, hashed: &[Block]) -> Option<Self> {
-        let requests = batch::decode_any(body);
+        let requests = batch::decode(body);
         let mut hashed = hashed.iter();
         let vouch = |(name, bytes): (Multihash, Bytes)| {
             hashed.next().filter(|block| *block.multihash() == name)?.with_copy(bytes).map(VouchedBlock::from)
@@ -92,14 +92,8 @@ impl Decoded {
 
     /// The commands; `None` if the body is not a valid batch, which stops the node when the entry is applied.
     #[must_use]
-    pub fn requests(&self) -> Option<&[AnyRequest]> {
+    pub fn requests(&self) -> Option<&[Request]> {
         self.requests.as_deref().ok()
-    }
-
-    /// Whether the body has a command for gradual pins or references, which earlier releases can't read.
-    #[must_use]
-    pub fn has_graph_commands(&self) -> bool {
-        self.requests.iter().flatten().any(|request| matches!(request.command, AnyCommand::Graph(_)))
     }
 
     /// The inlined blocks, except those that were found to have another hash.
@@ -196,8 +190,8 @@ impl DecodedBodies {
 
     fn add(&self, digest: BodyDigest, decoded: Decoded, body: &Bytes) -> Arc<Decoded> {
         let decoded = Arc::new(decoded);
-        let commands = decoded.requests().map_or(0, <[AnyRequest]>::len);
-        self.kept().add(digest, Arc::clone(&decoded), body.len() + commands * size_of::<AnyRequest>());
+        let commands = decoded.requests().map_or(0, <[Request]>::len);
+        self.kept().add(digest, Arc::clone(&decoded), body.len() + commands * size_of::<Request>());
         decoded
     }
 
@@ -233,7 +227,7 @@ impl Kept {
 }
 
 /// The name and bytes of the block that a command inlines.
-fn inlined_in(request: &AnyRequest) -> Option<(Multihash, Bytes)> {
+fn inlined_in(request: &Request) -> Option<(Multihash, Bytes)> {
     match &request.command {
         AnyCommand::Basic(Command::Put { multihash, inline: Some(bytes), .. }) => Some((*multihash, bytes.clone())),
         _ => None,

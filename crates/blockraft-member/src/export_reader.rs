@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 
 use blockraft_blocks::Multihash;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::{ClusterVersion, Export, PinRecord, RowError};
+use blockraft_catalog::{Export, PinRecord, RowError};
 use blockraft_exchange::{Chunk, Rest};
 use bytes::Bytes;
 
@@ -22,8 +22,6 @@ pub struct ExportReader<'a> {
     export: &'a Export<'a>,
     /// The number of records of gradual pins.
     records: u64,
-    /// A chunk with so many bytes of records takes no further page of them.
-    record_bytes_max: usize,
     /// Where the last chunks ended: a receiver may ask for a lost chunk again.
     ends: VecDeque<Place>,
 }
@@ -42,21 +40,12 @@ struct Place {
 }
 
 impl<'a> ExportReader<'a> {
-    /// A reader at the first row, for receivers of any release. A chunk's records have no bound in bytes.
+    /// A reader at the first row.
     ///
     /// # Errors
     /// The table is damaged or can't be read.
     pub fn new(export: &'a Export<'a>) -> Result<Self, RowError> {
-        Self::for_version(export, ClusterVersion::Initial)
-    }
-
-    /// A reader of a state that has reached `version`. From [`ClusterVersion::Upkeep`] on, chunks are bounded in bytes.
-    ///
-    /// # Errors
-    /// The table is damaged or can't be read.
-    pub fn for_version(export: &'a Export<'a>, version: ClusterVersion) -> Result<Self, RowError> {
-        let record_bytes_max = if ClusterVersion::Upkeep <= version { RECORD_BYTES_MAX } else { usize::MAX };
-        Ok(Self { export, records: export.pin_records()?, record_bytes_max, ends: VecDeque::new() })
+        Ok(Self { export, records: export.pin_records()?, ends: VecDeque::new() })
     }
 
     /// The chunk with the rows behind `after`; `None` if the reader has forgotten that place.
@@ -118,7 +107,7 @@ impl<'a> ExportReader<'a> {
     fn records(&self, mut after: Option<Bytes>, count: u64) -> Result<(Vec<PinRecord>, Rest), RowError> {
         let (mut records, mut bytes) = (Vec::new(), 0);
         while (records.len() as u64) < count {
-            if self.record_bytes_max <= bytes {
+            if bytes >= RECORD_BYTES_MAX {
                 return Ok((records, Rest::More));
             }
             let left = count - records.len() as u64;
@@ -138,7 +127,8 @@ impl<'a> ExportReader<'a> {
 /// The most records in a chunk with several rows.
 const RECORDS_MAX: u64 = 8_192;
 
-/// A page of records ends at the same size, so a chunk has up to about twice as much.
+/// A chunk with so many bytes of records takes no further page of them. A page ends at the same size, so a chunk has up to
+/// about twice as much.
 const RECORD_BYTES_MAX: usize = blockraft_catalog::pin_records::PAGE_BYTES_MAX;
 
 /// How many ends of chunks the reader remembers. A receiver asks for one chunk at a time.

@@ -12,8 +12,7 @@ use std::sync::Arc;
 
 use blockraft_blocks::{BlockStore, WriteError};
 use blockraft_catalog::catalog::OpenError;
-use blockraft_catalog::table::Table;
-use blockraft_catalog::{Catalog, CatalogReader};
+use blockraft_catalog::{Catalog, CatalogReader, Table};
 use blockraft_driver::forced_recovery as algorithm;
 use blockraft_driver::forced_recovery::{Plan, RecoveryRefusal, Remnant};
 use blockraft_driver::{ReconcileError, Remains, RestoreFailure, reconcile, restore};

@@ -1,7 +1,6 @@
 //! The meaning of the leader's answer to a batch of commands.
 
 use blockraft_catalog::AnyOutcome;
-pub use blockraft_driver::forwarding::Route;
 use blockraft_driver::forwarding::answer_of;
 use blockraft_driver::proposal::{Committed, ProposeError, Unknown};
 use blockraft_driver::status::RoleStatus;

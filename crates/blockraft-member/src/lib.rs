@@ -84,7 +84,3 @@ pub mod lost_tail;
 
 mod chunk_extras;
 mod marker_row;
-
-#[doc(hidden)]
-pub use blockraft_catalog::settings_records;
-pub use blockraft_driver::{high_water, high_water_format, rollback_check};

@@ -4,8 +4,7 @@
 
 use std::sync::Arc;
 
-use blockraft_catalog::Catalog;
-use blockraft_catalog::table::Table;
+use blockraft_catalog::{Catalog, Table};
 use blockraft_core::recovery::others_can_elect;
 use blockraft_log::{Cause, LogState};
 use blockraft_types::{ChainDigest, LogIndex, Membership, NodeId, Position, Term};

@@ -4,10 +4,9 @@ use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::applied::PayloadChange;
-use blockraft_catalog::table::Table;
 use blockraft_catalog::{
-    AnyCommand, AnyOutcome, AnyRequest, AppliedAny, Catalog, CatalogFlusher, Command, Imports, Outcome, Sessions,
-    Settled, StepLimits,
+    AnyCommand, AnyOutcome, Applied, Catalog, CatalogFlusher, Command, Imports, Outcome, Request, Sessions, Settled,
+    StepLimits, Table,
 };
 use blockraft_driver::state_machine::{ApplyError, BackgroundFlush, FlushError, InstallError, StateMachine};
 use blockraft_exchange::Input;
@@ -111,8 +110,8 @@ impl<P: MemberPayload> StateMachine for CatalogMachine<P> {
         let catalog = &mut self.catalog;
         let applied = self.feed.in_order(|| {
             let mut decoded = bodies.iter();
-            let requests = |_: &Entry| decoded.next().and_then(|body| body.requests()).map(<[AnyRequest]>::to_vec);
-            let applied = catalog.apply_any(entries, requests);
+            let requests = |_: &Entry| decoded.next().and_then(|body| body.requests()).map(<[Request]>::to_vec);
+            let applied = catalog.apply(entries, requests);
             let inputs = applied.iter().flatten().zip(&bodies).flat_map(|(applied, body)| inputs_of(applied, body));
             let inputs = inputs.collect();
             (applied, inputs)
@@ -148,7 +147,7 @@ impl<P: MemberPayload> StateMachine for CatalogMachine<P> {
 }
 
 /// The results of an applied entry for the data plane: its inlined blocks, the visible blocks, and the deleted blocks.
-fn inputs_of<P: MemberPayload>(applied: &AppliedAny, body: &Decoded) -> Vec<Input<P>> {
+fn inputs_of<P: MemberPayload>(applied: &Applied, body: &Decoded) -> Vec<Input<P>> {
     let index = applied.position.index;
     let mut created: Vec<Multihash> = Vec::new();
     let mut deleted: Vec<Multihash> = Vec::new();

@@ -7,9 +7,7 @@
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, Multihash};
-use blockraft_catalog::table::Table;
-use blockraft_catalog::{AsOf, RowError};
-use blockraft_catalog::{CatalogReader, Row};
+use blockraft_catalog::{AsOf, CatalogReader, Row, RowError, Table};
 use blockraft_types::{LogIndex, Position};
 
 use crate::consistency::Consistency;

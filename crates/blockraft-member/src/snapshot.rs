@@ -5,10 +5,9 @@ use std::sync::Arc;
 use blockraft_blocks::Multihash;
 use blockraft_catalog::cold::{is_left_in_bucket, without_place};
 use blockraft_catalog::record::DecodeRecordError;
-use blockraft_catalog::table::Table;
 use blockraft_catalog::{
     CarriedBond, Clients, Export, ExportPage, ExportRow, Manifest as CatalogManifest, Row, RowError,
-    SnapshotImportError, SnapshotImporter,
+    SnapshotImportError, SnapshotImporter, Table,
 };
 use blockraft_exchange::{Chunk, Input, Manifest, ManifestRow, Named, Rest, Sealed};
 use blockraft_types::{LogIndex, Membership};
@@ -19,7 +18,6 @@ use tracing::warn;
 
 use crate::chunk_extras::ChunkExtras;
 use crate::marker_row::{is_marker, names_marker};
-use crate::payload::BlockPayload;
 
 /// The first rows of `page` that fit into a chunk.
 ///
@@ -68,18 +66,7 @@ pub enum Job {
 ///
 /// # Errors
 /// Every error stops the member: the content of the slot that isn't in force is unknown.
-pub fn perform(
-    importer: &mut SnapshotImporter<Arc<dyn Table>>,
-    job: Job,
-) -> Result<Option<Input<BlockPayload>>, SnapshotImportError> {
-    perform_for(importer, job)
-}
-
-/// As [`perform`], for a data plane with handles of type `P`.
-///
-/// # Errors
-/// As [`perform`].
-pub fn perform_for<P>(
+pub fn perform<P>(
     importer: &mut SnapshotImporter<Arc<dyn Table>>,
     job: Job,
 ) -> Result<Option<Input<P>>, SnapshotImportError> {

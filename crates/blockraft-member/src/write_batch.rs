@@ -2,12 +2,12 @@
 //!
 //! A batch is accepted or refused as a whole, and a leader with a full disk refuses puts. Puts therefore never share a
 //! batch with other commands: a refusal would also hit the deletes that make room, and the commands that open the
-//! sessions of puts. Commands for gradual pins and references are apart as well, since a leader refuses them while a
-//! member runs an earlier release. Only [`RequestCommand::PinLeaf`] and [`RequestCommand::CommitFolders`] count as puts:
-//! each follows the puts of its blocks, in a cluster that knows the command.
+//! sessions of puts. Only [`RequestCommand::PinLeaf`] and [`RequestCommand::CommitFolders`] count as puts: each follows the
+//! puts of its blocks. Commands for a bucket are apart because they pass gates that stop other writes, and
+//! [`RequestCommand::RaiseVersion`] because a leader may refuse it for a member's release.
 
 use blockraft_catalog::batch::{BatchBuilder, BatchLimits, PushError};
-use blockraft_catalog::{AnyCommand, AnyRequest, Command, GraphCommand, RequestCommand};
+use blockraft_catalog::{AnyCommand, Command, GraphCommand, Request, RequestCommand};
 use bytes::Bytes;
 
 use crate::config::NodeLimits;
@@ -16,7 +16,7 @@ use crate::config::NodeLimits;
 #[derive(Clone, Debug)]
 pub struct Submission<T> {
     /// The command.
-    pub request: AnyRequest,
+    pub request: Request,
     /// The receiver of the result.
     pub asker: T,
 }
@@ -36,26 +36,19 @@ pub struct Filled<T> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Kind {
     Put,
-    Graph,
-    Enable,
     Raise,
     Cold,
     Other,
 }
 
 /// Moves as many commands of the first command's kind as fit from `gathered` into a batch.
-///
-/// Puts and their pins are one kind, commands for gradual pins and references another, [`RequestCommand::Enable`] the third,
-/// commands for a bucket the fourth, [`RequestCommand::RaiseVersion`] the fifth, and all other commands the sixth.
 pub fn fill<T>(gathered: &mut Vec<Submission<T>>, limits: BatchLimits) -> Filled<T> {
     let kind = |submission: &Submission<T>| match submission.request.command {
         AnyCommand::Basic(Command::Put { .. })
         | AnyCommand::Graph(GraphCommand::Request(RequestCommand::CommitFolders(_))) => Kind::Put,
         AnyCommand::Graph(GraphCommand::Request(ref command)) if command.pins_leaf() => Kind::Put,
-        AnyCommand::Graph(GraphCommand::Request(RequestCommand::Enable)) => Kind::Enable,
         AnyCommand::Graph(GraphCommand::Request(RequestCommand::RaiseVersion(_))) => Kind::Raise,
         AnyCommand::Graph(GraphCommand::Cold(_)) => Kind::Cold,
-        AnyCommand::Graph(_) => Kind::Graph,
         _ => Kind::Other,
     };
     let first = gathered.first().map(kind);
@@ -67,7 +60,7 @@ pub fn fill<T>(gathered: &mut Vec<Submission<T>>, limits: BatchLimits) -> Filled
             gathered.push(submission);
             continue;
         }
-        match batch.push_any(submission.request.clone()) {
+        match batch.push(submission.request.clone()) {
             Ok(()) => askers.push(submission.asker),
             Err(PushError::Full) => {
                 gathered.push(submission);

@@ -14,8 +14,7 @@ use blockraft_blocks::Block;
 use blockraft_catalog::batch::INLINE_BYTES_MAX;
 use blockraft_catalog::cold::Place;
 use blockraft_catalog::{
-    AnyCommand, AnyOutcome, AnyRequest, Command, ForeignOutcome, GraphOutcome, Outcome, PutOutcome, Settled,
-    TurnRefusal,
+    AnyCommand, AnyOutcome, Command, ForeignOutcome, GraphOutcome, Outcome, PutOutcome, Request, Settled, TurnRefusal,
 };
 use blockraft_exchange::effect::PutFailure;
 use blockraft_types::{NodeId, Position, Turn};
@@ -75,7 +74,7 @@ pub enum Step {
     /// The bytes are held until the course has an answer.
     Spread(Block),
     /// Put the command into an entry, and call [`submitted`](WriteCourse::submitted).
-    Submit(AnyRequest),
+    Submit(Request),
     /// Wait for another role, term or leader, but at most until `until`, then call [`resumed`](WriteCourse::resumed).
     Pause {
         /// The time for the next attempt.
@@ -365,7 +364,7 @@ impl WriteCourse {
     }
 
     fn submit(&self) -> Step {
-        Step::Submit(AnyRequest { turn: self.turn, command: self.command.clone() })
+        Step::Submit(Request { turn: self.turn, command: self.command.clone() })
     }
 
     fn again(&mut self, obstacle: Obstacle, leader: Option<NodeId>, view: View) -> Step {

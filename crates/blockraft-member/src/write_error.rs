@@ -43,8 +43,8 @@ pub enum WriteError {
         /// The outcome of the earlier command.
         outcome: Outcome,
     },
-    /// The command is for gradual pins or references, and a member isn't known to run a release with them: the member is
-    /// older, or not connected. The write did not happen.
+    /// The command needs a higher cluster version, and a member isn't known to run a release that supports it: the member
+    /// is older, or not connected. The write did not happen.
     #[error("member {node} isn't known to run a release with this command: upgrade or start it; nothing was written")]
     MemberTooOld {
         /// The member.

@@ -95,7 +95,7 @@ impl Cluster {
         let position = Position { term: Term(1), index: state.position.index.next() };
         let head =
             EntryHead::chained(state.chain, position, EntryKind::Command, body.len() as u32, BodyDigest::of(&body));
-        self.catalog.apply(&Entry { head, body }).unwrap();
+        self.catalog.apply(&[Entry { head, body }], |_| None).unwrap();
     }
 }
 

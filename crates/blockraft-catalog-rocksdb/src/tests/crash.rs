@@ -8,11 +8,11 @@ use std::path::{Path, PathBuf};
 use std::process::{Command as Process, Stdio};
 
 use blockraft_blocks::{Codec, HashCode, Multihash};
-use blockraft_catalog::table::{Change, FlushError, Table, View, WriteBatch, WriteError};
 use blockraft_catalog::{
     BatchLimits, Catalog, CatalogState, Command, ExportRow, Imports, Links, MemoryTable, PinMode, Request, Sessions,
-    SnapshotImporter, Vertex, batch,
+    SnapshotImporter, Table, Vertex, batch,
 };
+use blockraft_table::table::{Change, FlushError, View, WriteBatch, WriteError};
 use blockraft_test_inputs::rounds;
 use blockraft_types::{
     BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, ImportId, LogIndex, Position, Sequence, SessionId,
@@ -116,7 +116,7 @@ impl Log {
                 },
                 _ => Command::Put { multihash, length: (choice % 1000) as u32, inline: None },
             };
-            Request { turn: choice.is_multiple_of(2).then(|| turn(number, choice)), command }
+            Request { turn: choice.is_multiple_of(2).then(|| turn(number, choice)), command: command.into() }
         });
         let opens = number.is_multiple_of(SESSION_EVERY).then(|| Command::OpenSession.into());
         let body = batch::encode(opens.into_iter().chain(requests), BatchLimits::default()).unwrap();
@@ -164,7 +164,7 @@ fn a_killed_catalog_is_a_replay_of_the_log_up_to_the_position_that_it_names() {
         if replay.state().position < position {
             assert_ne!(image(&replay), before, "round {round}: a replay that ends earlier must not pass");
         }
-        replay.apply_many(&log.up_to(position.index)).unwrap();
+        replay.apply(&log.up_to(position.index), |_| None).unwrap();
         assert_eq!(before, image(&replay), "round {round}");
     }
     assert!(0 < replay.state().position.index.0, "no child came to apply anything");
@@ -193,7 +193,7 @@ fn a_snapshot_that_is_put_together_in_the_place_of_the_state_is_found() {
         live_and_die(&folder(&place), Conduct::MixesSlots, round);
         let killed = reopen(&folder(&place), Conduct::Honest);
         let mut replay = Catalog::open(MemoryTable::new(), GROUP, GENESIS).unwrap();
-        replay.apply_many(&Log::new().up_to(killed.state().position.index)).unwrap();
+        replay.apply(&Log::new().up_to(killed.state().position.index), |_| None).unwrap();
         image(&killed) != image(&replay)
     });
     assert!(mixed, "50 kills found no mixture of a state and a snapshot");
@@ -234,15 +234,15 @@ impl Child {
         let importer = catalog.importer();
         let mut other = Catalog::open(MemoryTable::new(), GROUP, GENESIS).unwrap();
         let mut log = Log::new();
-        other.apply_many(&log.up_to(catalog.state().position.index)).unwrap();
+        other.apply(&log.up_to(catalog.state().position.index), |_| None).unwrap();
         Self { catalog, importer, other, log }
     }
 
     fn apply_some(&mut self) {
         let number = self.log.position.index.0;
         let some: Vec<Entry> = (0..=chance(number, 7) % 8).map(|_| self.log.next()).collect();
-        self.other.apply_many(&some).unwrap();
-        self.catalog.apply_many(&some).unwrap();
+        self.other.apply(&some, |_| None).unwrap();
+        self.catalog.apply(&some, |_| None).unwrap();
         say("applied", self.catalog.state().position.index);
     }
 
@@ -258,7 +258,7 @@ impl Child {
     fn take_snapshot(&mut self) {
         let number = self.log.position.index.0;
         let some: Vec<Entry> = (0..20 + chance(number, 10) % 60).map(|_| self.log.next()).collect();
-        self.other.apply_many(&some).unwrap();
+        self.other.apply(&some, |_| None).unwrap();
         let reader = self.other.reader();
         let export = reader.export().unwrap();
         let (mut after, mut meanwhile) = (None, some.iter());
@@ -271,7 +271,7 @@ impl Child {
             after = page.next;
             let before_it: Vec<Entry> = meanwhile.by_ref().take(2).cloned().collect();
             if !meanwhile.as_slice().is_empty() {
-                self.catalog.apply_many(&before_it).unwrap();
+                self.catalog.apply(&before_it, |_| None).unwrap();
             }
             if chance(number, 11).is_multiple_of(3) {
                 say("flushed", self.catalog.flusher().flush().unwrap().index);
@@ -282,7 +282,7 @@ impl Child {
         }
         if chance(number, 12).is_multiple_of(4) {
             // The log arrives instead of the snapshot.
-            self.catalog.apply_many(&self.rest_of(&some)).unwrap();
+            self.catalog.apply(&self.rest_of(&some), |_| None).unwrap();
             return;
         }
         self.importer.put_clients(&export.clients().unwrap()).unwrap();

@@ -3,8 +3,9 @@
 use std::fs;
 use std::path::Path;
 
-use blockraft_catalog::suite::{self, Directory};
-use blockraft_catalog::{Change, Table, WriteBatch};
+use blockraft_catalog::Table;
+use blockraft_table::suite::{self, Directory};
+use blockraft_table::{Change, WriteBatch};
 
 use rocksdb::{DB, Options};
 use tempfile::TempDir;

@@ -21,8 +21,6 @@ impl Clients {
     }
 
     /// Encodes the tables for a snapshot.
-    ///
-    /// Without an open import, older releases can read the result too.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         if self.imports.is_empty() {

@@ -200,10 +200,6 @@ impl<'a> ImportsRun<'a> {
 }
 
 impl ChangedImports {
-    pub(crate) fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
     /// The changes to write to the table.
     pub(crate) fn changes(&self, keys: Keys) -> impl Iterator<Item = Change> {
         self.0.iter().map(move |(id, last_kept)| {

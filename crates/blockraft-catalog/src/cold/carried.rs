@@ -4,7 +4,7 @@
 //!  3 to 5 u8 | place, in postcard | the bond, if any
 //! ```
 //!
-//! Bonds begin with 1 or 2, so earlier releases refuse such a row.
+//! Bonds begin with 1 or 2, so the first byte tells whether a row has a place.
 
 use bytes::Bytes;
 

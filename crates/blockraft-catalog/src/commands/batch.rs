@@ -7,10 +7,8 @@
 //!  +---------+----------+----------------------+---------------+
 //! ```
 //!
-//! In version 2, a command of a session has its turn in front, and sessions can be opened. Version 3 adds imports,
-//! links, pins and the collection of blocks. Version 4 adds gradual pins, and version 5 request commands and
-//! [wide](Links::is_wide) links. Version 6 adds the commands for a bucket.
-//! A batch is written in the oldest version that has all of its commands.
+//! Each command has its turn in front. Batches are written in the newest version, and stored logs have all earlier ones.
+//! Version 1 has no turns; later versions only add commands. The version has no effect on how a command is applied.
 //!
 //! Two kinds of limits exist. [`BatchLimits`] apply to makers of batches and can be configured; the constants in this
 //! file belong to the format and apply to readers. A member with lower limits must still apply every batch that the
@@ -27,9 +25,8 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::cold::command::{ColdChange, ColdCommand};
-use crate::commands::batch_version::BatchVersion;
-use crate::commands::command::{Command, Request};
-use crate::commands::graph_command::{AnyCommand, AnyRequest, GraphCommand};
+use crate::commands::command::Command;
+use crate::commands::graph_command::{AnyCommand, GraphCommand, Request};
 use crate::commands::request_command::RequestCommand;
 use crate::graph::links::{Links, LinksError};
 use crate::graph::vertex::Vertex;
@@ -65,12 +62,10 @@ pub struct BatchLimits {
 #[derive(Clone, Debug)]
 pub struct BatchBuilder {
     limits: BatchLimits,
-    version: u8,
     commands: usize,
     walks: usize,
-    /// The encoded commands, without turns (version 1) and with turns (later versions).
+    /// The encoded turns and commands.
     heads: Vec<u8>,
-    turns_and_heads: Vec<u8>,
     bodies: Vec<Bytes>,
     body_bytes: usize,
 }
@@ -149,12 +144,6 @@ pub enum DecodeBatchError {
         #[source]
         source: DeserializerError<UnexpectedEnd, Infallible>,
     },
-    /// A command is of a newer version than the batch.
-    #[error("command {number} of the batch is of a newer version than the batch")]
-    Newer {
-        /// The index of the command, from 0.
-        number: u32,
-    },
     /// More recursive pins are set or removed than a batch may have: each walks through the graph below a root.
     #[error("more than {WALKS_MAX} recursive pins are added or removed in one batch")]
     TooManyWalks,
@@ -196,16 +185,7 @@ impl BatchBuilder {
     /// An empty batch.
     #[must_use]
     pub const fn new(limits: BatchLimits) -> Self {
-        Self {
-            limits,
-            version: BATCH_VERSION,
-            commands: 0,
-            walks: 0,
-            heads: Vec::new(),
-            turns_and_heads: Vec::new(),
-            bodies: Vec::new(),
-            body_bytes: 0,
-        }
+        Self { limits, commands: 0, walks: 0, heads: Vec::new(), bodies: Vec::new(), body_bytes: 0 }
     }
 
     /// Adds one command.
@@ -215,37 +195,21 @@ impl BatchBuilder {
     /// # Errors
     /// [`PushError::Full`] asks for another batch; the other errors are final for this command.
     pub fn push(&mut self, request: impl Into<Request>) -> Result<(), PushError> {
-        self.push_any(request.into())
-    }
-
-    /// Adds one command of any kind, as [`push`](Self::push) does.
-    ///
-    /// # Errors
-    /// As [`push`](Self::push).
-    pub fn push_any(&mut self, request: impl Into<AnyRequest>) -> Result<(), PushError> {
-        let request = request.into();
-        let version = BatchVersion::of(&request) as u8;
-        let AnyRequest { turn, command } = request;
+        let Request { turn, command } = request.into();
         let (command, body) = WireCommand::split(command, self.limits.inline_bytes_max.min(INLINE_BYTES_MAX))?;
-        let turn_from = self.turns_and_heads.len();
-        append(&mut self.turns_and_heads, &turn);
-        let head_from = self.turns_and_heads.len();
-        append(&mut self.turns_and_heads, &command);
+        let length_before = self.heads.len();
+        append(&mut self.heads, &(turn, &command));
         let grown = self.encoded_bytes() + body.len();
         let walks = self.walks + usize::from(command.walks());
         let fits = self.commands < self.limits.commands_max.min(COMMANDS_MAX)
             && walks <= WALKS_MAX
             && grown <= self.limits.batch_bytes_max.min(BATCH_BYTES_MAX);
         if !fits && 0 < self.commands {
-            self.turns_and_heads.truncate(turn_from);
+            self.heads.truncate(length_before);
             return Err(PushError::Full);
         }
-        self.version = self.version.max(version);
         self.commands += 1;
         self.walks = walks;
-        if self.version == BATCH_VERSION {
-            self.heads.extend_from_slice(self.turns_and_heads.split_at(head_from).1);
-        }
         self.body_bytes += body.len();
         if !body.is_empty() {
             self.bodies.push(body);
@@ -262,7 +226,7 @@ impl BatchBuilder {
     /// The most bytes that the encoded batch takes.
     #[must_use]
     pub const fn encoded_bytes(&self) -> usize {
-        1 + COUNT_BYTES_MAX + self.turns_and_heads.len() + self.body_bytes
+        1 + COUNT_BYTES_MAX + self.heads.len() + self.body_bytes
     }
 
     /// The batch as the body of an entry.
@@ -271,9 +235,9 @@ impl BatchBuilder {
         let count = self.commands as u32; // at most COMMANDS_MAX
         let count = postcard::to_vec(&count).expect("postcard writes any number");
         let mut bytes = Vec::with_capacity(self.encoded_bytes());
-        bytes.push(self.version);
+        bytes.push(BATCH_VERSION);
         bytes.extend_from_slice(&count);
-        bytes.extend_from_slice(if self.version == BATCH_VERSION { &self.heads } else { &self.turns_and_heads });
+        bytes.extend_from_slice(&self.heads);
         for body in &self.bodies {
             bytes.extend_from_slice(body);
         }
@@ -300,7 +264,7 @@ pub fn encode<R: Into<Request>>(
     Ok(builder.finish())
 }
 
-/// Decodes the body of an entry without commands for gradual pins; [`decode_any`] decodes every body.
+/// Decodes the body of an entry, in any version.
 ///
 /// Inlined blocks are slices of `body`. Allocates at most four times the body's bytes and 4 MiB. The hashes of inlined
 /// blocks are not checked here: the first node to receive a block checked the hash, and the leader's gate checks
@@ -309,30 +273,9 @@ pub fn encode<R: Into<Request>>(
 /// # Errors
 /// The bytes are not exactly one batch of a supported version.
 pub fn decode(body: &Bytes) -> Result<Vec<Request>, DecodeBatchError> {
-    let requests = decode_until(BatchVersion::Graphs as u8, body)?;
-    let basic = |AnyRequest { turn, command }| match command {
-        AnyCommand::Basic(command) => Some(Request { turn, command }),
-        AnyCommand::Graph(_) => None,
-    };
-    let basic = requests.into_iter().map(basic).collect::<Option<_>>();
-    basic.ok_or(DecodeBatchError::Version {
-        found: BatchVersion::GradualPins as u8,
-        supported: BatchVersion::Graphs as u8,
-    })
-}
-
-/// Decodes the body of an entry with any commands, as [`decode`] does.
-///
-/// # Errors
-/// As [`decode`].
-pub fn decode_any(body: &Bytes) -> Result<Vec<AnyRequest>, DecodeBatchError> {
-    decode_until(BatchVersion::NEWEST as u8, body)
-}
-
-fn decode_until(supported: u8, body: &Bytes) -> Result<Vec<AnyRequest>, DecodeBatchError> {
     let (&version, _) = body.split_first().ok_or(DecodeBatchError::Empty)?;
-    if !(BATCH_VERSION..=supported).contains(&version) {
-        return Err(DecodeBatchError::Version { found: version, supported });
+    if !(VERSION_WITHOUT_TURNS..=BATCH_VERSION).contains(&version) {
+        return Err(DecodeBatchError::Version { found: version, supported: BATCH_VERSION });
     }
     if BATCH_BYTES_MAX < body.len() {
         return Err(DecodeBatchError::TooLong { bytes: body.len() });
@@ -348,7 +291,7 @@ fn decode_until(supported: u8, body: &Bytes) -> Result<Vec<AnyRequest>, DecodeBa
     let (mut named, mut walks) = (0_u64, 0);
     for number in 0..count {
         let taken = match version {
-            BATCH_VERSION => postcard::take_from_bytes(rest).map(|(command, behind)| ((None, command), behind)),
+            VERSION_WITHOUT_TURNS => postcard::take_from_bytes(rest).map(|(command, behind)| ((None, command), behind)),
             _ => postcard::take_from_bytes::<Head>(rest),
         };
         let ((turn, command), behind) = taken.map_err(|source| DecodeBatchError::Command { number, source })?;
@@ -367,12 +310,8 @@ fn decode_until(supported: u8, body: &Bytes) -> Result<Vec<AnyRequest>, DecodeBa
     let mut bodies = body.slice_ref(rest);
     let mut requests = Vec::with_capacity(heads.len());
     for (number, (turn, head)) in (0..).zip(heads) {
-        let command = head.join(version, &mut bodies).map_err(|source| DecodeBatchError::Links { number, source })?;
-        let request = AnyRequest { turn, command };
-        if version < BatchVersion::of(&request) as u8 {
-            return Err(DecodeBatchError::Newer { number });
-        }
-        requests.push(request);
+        let command = head.join(&mut bodies).map_err(|source| DecodeBatchError::Links { number, source })?;
+        requests.push(Request { turn, command });
     }
     Ok(requests)
 }
@@ -474,7 +413,7 @@ impl WireCommand {
         if let Self::PutInline { length, .. } = self { *length } else { 0 }
     }
 
-    fn join(self, version: u8, bodies: &mut Bytes) -> Result<AnyCommand, LinksError> {
+    fn join(self, bodies: &mut Bytes) -> Result<AnyCommand, LinksError> {
         let command = match self {
             Self::Put { multihash, length } => Command::Put { multihash, length, inline: None },
             Self::PutInline { multihash, length } => {
@@ -489,9 +428,6 @@ impl WireCommand {
             Self::KeepImport { import } => Command::KeepImport { import },
             Self::EndImport { import } => Command::EndImport { import },
             Self::ExpireImport { import, last_kept } => Command::ExpireImport { import, last_kept },
-            Self::Link { parent, links } if version < BatchVersion::Requests as u8 => {
-                Command::Link { parent, links: Links::new(links)? }
-            }
             Self::Link { parent, links } => Command::Link { parent, links: Links::wide(links)? },
             Self::Pin { root, mode } => Command::Pin { root, mode },
             Self::Unpin { root, mode } => Command::Unpin { root, mode },
@@ -515,8 +451,11 @@ pub const INLINE_BYTES_MAX: usize = 64 * KIB;
 /// The most bytes that the format allows for a batch: the space in a control frame.
 pub const BATCH_BYTES_MAX: usize = 4 * 1024 * KIB;
 
-/// A batch without sessions.
-const BATCH_VERSION: u8 = BatchVersion::Blocks as u8;
+/// The version in which batches are written. It takes no further command: its readers would stop at that entry.
+const BATCH_VERSION: u8 = 9;
+
+/// The first version, whose commands have no turns.
+const VERSION_WITHOUT_TURNS: u8 = 1;
 
 /// A count of at most [`COMMANDS_MAX`] as a varint.
 const COUNT_BYTES_MAX: usize = 2;

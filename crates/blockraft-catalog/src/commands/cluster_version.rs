@@ -4,21 +4,21 @@ use serde::{Deserialize, Serialize};
 
 /// The commands and rules that all members know. The version rises through the log, and never falls.
 ///
-/// The number is that of the newest batches which the version allows. The order of the variants belongs to the format
-/// of a batch: new variants come last.
+/// Stored logs are replayed under the rules of the version that each entry met. The order of the variants belongs to the
+/// format of a batch: new variants come last.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum ClusterVersion {
-    /// Members may run releases before 0.2.0.
+    /// The version of a log without request commands.
     #[default]
     Initial = 4,
-    /// All members run 0.2.0 or later.
+    /// Request commands, shared holds and buckets.
     Requests = 6,
-    /// All members run 0.3.0 or later.
+    /// Owners, expiry, the pin index, cluster settings and catalog comparison.
     Upkeep = 7,
-    /// All members run 0.4.0 or later.
+    /// Pin updates, upload records, and the current accounting of usage.
     Hosting = 8,
-    /// All members apply named denylists, and denylists that are stored as files.
+    /// Named denylists, and denylists that are stored as files.
     Denylists = 9,
 }
 

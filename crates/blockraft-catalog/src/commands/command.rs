@@ -1,24 +1,12 @@
 //! The commands that the catalog accepts through the log.
 
 use blockraft_blocks::Multihash;
-use blockraft_types::{ImportId, LogIndex, Turn};
+use blockraft_types::{ImportId, LogIndex};
 use bytes::Bytes;
 
 use crate::graph::links::Links;
 use crate::graph::vertex::Vertex;
 use crate::pins::pin::PinMode;
-
-/// A command as recorded in the log.
-///
-/// The body of an entry is a [batch](crate::batch) of requests.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Request {
-    /// The turn of a command that belongs to a session: the command is carried out at most once, however often the log
-    /// contains it. Without a turn, every occurrence is carried out.
-    pub turn: Option<Turn>,
-    /// The command.
-    pub command: Command,
-}
 
 /// A change of the catalog.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -90,11 +78,4 @@ pub enum Command {
         /// The name of the block.
         multihash: Multihash,
     },
-}
-
-impl From<Command> for Request {
-    /// A command without a session.
-    fn from(command: Command) -> Self {
-        Self { turn: None, command }
-    }
 }

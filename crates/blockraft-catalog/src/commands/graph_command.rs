@@ -4,7 +4,7 @@ use blockraft_types::{ImportId, LogIndex, Turn};
 use serde::{Deserialize, Serialize};
 
 use crate::cold::command::ColdCommand;
-use crate::commands::command::{Command, Request};
+use crate::commands::command::Command;
 use crate::commands::names::Names;
 use crate::commands::request_command::RequestCommand;
 use crate::graph::vertex::Vertex;
@@ -76,7 +76,7 @@ pub enum GraphCommand {
         /// The blocks.
         names: Names,
     },
-    /// A command that needs release 0.2.0 on all members.
+    /// A command that carries a client's whole request.
     Request(RequestCommand),
     /// A command for a bucket.
     Cold(ColdCommand),
@@ -86,16 +86,19 @@ pub enum GraphCommand {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum AnyCommand {
-    /// A command that all releases know.
+    /// A command for blocks, links, sessions, imports or immediate pins.
     Basic(Command),
     /// A command for gradual pins, references or collections.
     Graph(GraphCommand),
 }
 
-/// Any command as recorded in the log.
+/// A command as recorded in the log.
+///
+/// The body of an entry is a [batch](crate::batch) of requests.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct AnyRequest {
-    /// As in [`Request`].
+pub struct Request {
+    /// The turn of a command that belongs to a session: the command is carried out at most once, however often the log
+    /// contains it. Without a turn, every occurrence is carried out.
     pub turn: Option<Turn>,
     /// The command.
     pub command: AnyCommand,
@@ -160,20 +163,14 @@ impl From<RequestCommand> for AnyCommand {
     }
 }
 
-impl From<Request> for AnyRequest {
-    fn from(Request { turn, command }: Request) -> Self {
-        Self { turn, command: AnyCommand::Basic(command) }
-    }
-}
-
-impl From<Command> for AnyRequest {
+impl From<Command> for Request {
     /// A command without a session.
     fn from(command: Command) -> Self {
         Self { turn: None, command: AnyCommand::Basic(command) }
     }
 }
 
-impl From<GraphCommand> for AnyRequest {
+impl From<GraphCommand> for Request {
     /// A command without a session.
     fn from(command: GraphCommand) -> Self {
         Self { turn: None, command: AnyCommand::Graph(command) }

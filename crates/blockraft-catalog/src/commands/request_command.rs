@@ -20,7 +20,7 @@ use crate::pins::pin_root::PinRoot;
 use crate::references::folders::FoldersCommit;
 use crate::references::reference::ReferenceChange;
 
-/// A command of release 0.2.0 or later. Those after `RaiseVersion` need at least [`ClusterVersion::Upkeep`].
+/// A command that carries a client's whole request. Those after `RaiseVersion` need at least [`ClusterVersion::Upkeep`].
 ///
 /// Each rule that depends on the state of a pin is decided when the command is applied. With a turn, a repetition has no
 /// effect and gets the outcome of the first execution; a repeated `AddPin` tells the pin as it is now.
@@ -31,7 +31,7 @@ use crate::references::reference::ReferenceChange;
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum RequestCommand {
-    /// Record that all members know these commands. Nodes propose the other commands only after this one is committed.
+    /// Raise the cluster version to [`ClusterVersion::Requests`], as every request command does.
     Enable,
     /// Open an import. Unlike with [`Command::OpenImport`](crate::Command::OpenImport), a repetition tells the id.
     OpenImport(ImportHolder),
@@ -199,23 +199,6 @@ impl RequestCommand {
 }
 
 impl Authored {
-    /// Whether the carried command needs [`ClusterVersion::Hosting`].
-    pub(crate) fn needs_hosting(&self) -> bool {
-        match &self.command {
-            Carried::UpdatePin(_) => true,
-            Carried::AddPin(pin) | Carried::PinLeaf(pin) | Carried::SetExpiry(pin) => pin.notes.needs_hosting(),
-            Carried::AbandonPin { notes, .. } => notes.needs_hosting(),
-            Carried::RemovePins(_)
-            | Carried::RemoveOwnPins(_)
-            | Carried::ReleasePin(_)
-            | Carried::ReplacePin { .. }
-            | Carried::FinishReplacement { .. }
-            | Carried::ChangeReference(_)
-            | Carried::Publish { .. }
-            | Carried::Lifetime(_) => false,
-        }
-    }
-
     pub(crate) const fn is_idempotent(&self) -> bool {
         matches!(self.command, Carried::AbandonPin { .. } | Carried::ReleasePin(_) | Carried::FinishReplacement { .. })
     }

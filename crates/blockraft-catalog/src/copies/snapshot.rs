@@ -29,14 +29,10 @@ use crate::storage::keys::{Keys, Kind};
 use crate::storage::moment::{RowError, bonds_in, cold_record_in, links_in, moment_of, rows_in};
 use crate::storage::overlay::after_prefix;
 use crate::storage::record::{DecodeRecordError, LoadError, decode, encode};
-use crate::storage::row::{CatalogState, Graphs, Row, StateRecord};
+use crate::storage::row::{CatalogState, Row};
 use crate::storage::shared::Shared;
+use crate::storage::state_record::StateRecord;
 use blockraft_table::table::{Change, FlushError, KeyRange, ReadError, Table, View, WriteBatch, WriteError};
-
-/// The released name of [`SnapshotImportError`].
-pub use self::SnapshotImportError as ImportError;
-/// The released name of [`SnapshotImporter`].
-pub use self::SnapshotImporter as Importer;
 
 /// The metadata of a snapshot: the full content without rows and [`Clients`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -76,19 +72,21 @@ pub struct Export<'a> {
     pub(crate) view: Box<dyn View + 'a>,
     pub(crate) keys: Keys,
     manifest: Manifest,
-    graphs: Graphs,
+    /// Whether the catalog has records of gradual pins, which a receiver must not miss.
+    has_totals: bool,
     tier: Option<Tier>,
 }
 
 impl<'a> Export<'a> {
     pub(crate) fn new(view: Box<dyn View + 'a>, group: Keys) -> Result<Self, RowError> {
         let (record, keys) = moment_of(view.as_ref(), group)?;
-        let StateRecord { state, graphs, .. } = record.ok_or(RowError::NoState)?;
+        let StateRecord { state, .. } = record.ok_or(RowError::NoState)?;
         let membership = view.get(&keys.membership()).map_err(|source| RowError::Table { source })?;
         let membership = membership.map(|record| decode(&record)).transpose();
         let membership = membership.map_err(|source| RowError::State { source })?;
         let tier = cold_record_in(view.as_ref(), &keys.first(Kind::Tier))?;
-        Ok(Self { view, keys, manifest: Manifest { state, membership }, graphs, tier })
+        let has_totals = view.get(&keys.totals()).map_err(|source| RowError::Table { source })?.is_some();
+        Ok(Self { view, keys, manifest: Manifest { state, membership }, has_totals, tier })
     }
 
     /// The metadata of the snapshot.
@@ -181,10 +179,7 @@ impl<'a> Export<'a> {
         };
         let links = bond.linked.iter().map(links).collect::<Result<_, _>>()?;
         let carried = CarriedBond { bond, links };
-        Ok(match self.graphs {
-            Graphs::Never | Graphs::Ever => carried.encode(),
-            Graphs::Gradual | Graphs::Requests | Graphs::Cold => carried.encode_with_gradual_pins(),
-        })
+        Ok(if self.has_totals { carried.encode_with_gradual_pins() } else { carried.encode() })
     }
 }
 

@@ -81,8 +81,8 @@ impl CarriedBond {
         self.encode_as(BOND_VERSION)
     }
 
-    /// Encodes the bond for a snapshot with gradual pins. Older releases refuse the result, since the counted holders
-    /// include gradual pins.
+    /// Encodes the bond for a snapshot with gradual pins. The counted holders include those pins, so the receiver
+    /// insists on their records.
     pub(crate) fn encode_with_gradual_pins(&self) -> Bytes {
         self.encode_as(GRADUAL_VERSION)
     }

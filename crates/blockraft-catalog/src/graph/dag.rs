@@ -268,11 +268,6 @@ impl<'a> DagRun<'a> {
         self.view.as_ref()
     }
 
-    /// Whether the entries brought a link or a pin.
-    pub(crate) fn has_bonds(&self) -> bool {
-        0 < self.bonds.count_changed(|_| true)
-    }
-
     pub(crate) fn cached_records(&self) -> usize {
         self.rows.len() + self.bonds.len()
     }

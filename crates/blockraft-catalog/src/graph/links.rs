@@ -49,7 +49,7 @@ impl Links {
         Self::collect(links, |_, bytes| if WIDE_LINKS_BYTES_MAX < bytes { Err(LinksError::TooWide) } else { Ok(()) })
     }
 
-    /// Whether the links are beyond the limits of [`new`](Self::new). Only release 0.2.0 and later ones decode such links.
+    /// Whether the links are beyond the limits of [`new`](Self::new).
     #[must_use]
     pub fn is_wide(&self) -> bool {
         check_narrow(self.0.len(), self.0.iter().map(encoded_bytes).sum()).is_err()

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use thiserror::Error;
 
 use crate::commands::batch::DecodeBatchError;
-use crate::outcomes::outcome::Settled;
+use crate::outcomes::graph_outcome::AnyOutcome;
 use crate::storage::moment::RowError;
 use blockraft_table::table::WriteError;
 
@@ -16,7 +16,7 @@ pub struct Applied {
     /// The position of the entry.
     pub position: Position,
     /// The outcome of each command in the body, in order; empty for an entry of consensus itself.
-    pub outcomes: Vec<Settled>,
+    pub outcomes: Vec<AnyOutcome>,
     /// The changes for the data plane, in order.
     pub effects: Vec<PayloadChange>,
 }
@@ -43,10 +43,6 @@ pub enum PayloadChange {
         length: u32,
     },
 }
-
-/// The name of [`PayloadChange`] in the first release.
-#[doc(hidden)]
-pub use self::PayloadChange as Effect;
 
 /// Why an entry was not applied.
 ///

@@ -1,10 +1,9 @@
-//! The outcomes of commands for gradual pins, and the result of applying an entry with any commands.
+//! The outcomes of commands for gradual pins, and the type for the outcomes of all commands.
 
 use blockraft_types::{ImportId, Position};
 use serde::{Deserialize, Serialize};
 
 use crate::cold::stamp::Stamp;
-use crate::outcomes::applied::{Applied, PayloadChange};
 use crate::outcomes::outcome::{Outcome, Settled};
 use crate::pins::pin::PinMode;
 use crate::pins::pin_id::PinId;
@@ -128,17 +127,6 @@ pub enum AnyOutcome {
     Graph(GraphOutcome),
 }
 
-/// The result of applying one entry with any commands.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct AppliedAny {
-    /// The position of the entry.
-    pub position: Position,
-    /// The outcome of each command in the body, in order; empty for an entry of consensus itself.
-    pub outcomes: Vec<AnyOutcome>,
-    /// The changes for the data plane, in order.
-    pub effects: Vec<PayloadChange>,
-}
-
 impl AnyOutcome {
     /// The outcome as a session records it: [`Outcome::Nothing`] for a [`GraphCommand`](crate::GraphCommand) of the
     /// entry at `position`.
@@ -148,12 +136,5 @@ impl AnyOutcome {
             Self::Basic(settled) => settled,
             Self::Graph(_) => Settled { outcome: Outcome::Nothing, position },
         }
-    }
-}
-
-impl From<AppliedAny> for Applied {
-    /// Converts each outcome as [`AnyOutcome::settled`] does.
-    fn from(AppliedAny { position, outcomes, effects }: AppliedAny) -> Self {
-        Self { position, outcomes: outcomes.into_iter().map(|outcome| outcome.settled(position)).collect(), effects }
     }
 }

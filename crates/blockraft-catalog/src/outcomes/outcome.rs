@@ -1,7 +1,6 @@
-//! Outcomes of commands, and the encoding of a list of outcomes.
+//! The outcomes of basic commands, and their numbers.
 
-use blockraft_types::{LogIndex, Position, Term};
-use bytes::Bytes;
+use blockraft_types::Position;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
@@ -39,7 +38,6 @@ pub enum Outcome {
     SessionFull,
     /// No change: a later request declared that the client no longer needs the outcome of the command. The earlier
     /// outcome is forgotten.
-    /// forgotten.
     Overtaken,
     /// An import is open.
     ImportOpened,
@@ -114,56 +112,6 @@ pub enum DecodeOutcomesError {
     },
 }
 
-impl Settled {
-    /// Encodes the outcomes of the entry at `position`: a version byte, then a byte per outcome.
-    ///
-    /// If another entry carried the command out, the position of that entry follows the byte.
-    #[must_use]
-    pub fn encode_list(settled: &[Self], position: Position) -> Bytes {
-        let is_repeated = |settled: &Self| settled.position != position;
-        let version = if settled.iter().any(is_repeated) { REPEATS_VERSION } else { OUTCOMES_VERSION };
-        let mut bytes = vec![version];
-        for settled in settled {
-            let number = u8::from(settled.outcome);
-            if is_repeated(settled) {
-                bytes.push(number | REPEATED);
-                bytes.extend_from_slice(&settled.position.term.0.to_le_bytes());
-                bytes.extend_from_slice(&settled.position.index.0.to_le_bytes());
-            } else {
-                bytes.push(number);
-            }
-        }
-        bytes.into()
-    }
-
-    /// Decodes the output of [`encode_list`](Self::encode_list) for the entry at `position`.
-    ///
-    /// # Errors
-    /// The bytes are not a list of outcomes, or have another version.
-    pub fn decode_list(bytes: &[u8], position: Position) -> Result<Vec<Self>, DecodeOutcomesError> {
-        let (&version, mut rest) = bytes.split_first().ok_or(DecodeOutcomesError::Empty)?;
-        if !(OUTCOMES_VERSION..=REPEATS_VERSION).contains(&version) {
-            return Err(DecodeOutcomesError::Version { found: version, supported: REPEATS_VERSION });
-        }
-        let mut list = Vec::new();
-        while let Some((&number, behind)) = rest.split_first() {
-            if list.len() == COMMANDS_MAX {
-                return Err(DecodeOutcomesError::TooMany { found: list.len() + rest.len() });
-            }
-            rest = behind;
-            let is_repeated = version == REPEATS_VERSION && number & REPEATED != 0;
-            let (number, position) = if is_repeated {
-                let position = take_position(&mut rest).ok_or(DecodeOutcomesError::Short { outcomes: list.len() })?;
-                (number & !REPEATED, position)
-            } else {
-                (number, position)
-            };
-            list.push(Self { outcome: Outcome::try_from(number)?, position });
-        }
-        Ok(list)
-    }
-}
-
 impl From<Outcome> for u8 {
     fn from(outcome: Outcome) -> Self {
         match outcome {
@@ -230,18 +178,3 @@ impl TryFrom<u8> for Outcome {
         })
     }
 }
-
-fn take_position(rest: &mut &[u8]) -> Option<Position> {
-    let (term, behind) = rest.split_first_chunk::<8>()?;
-    let (index, behind) = behind.split_first_chunk::<8>()?;
-    *rest = behind;
-    Some(Position { term: Term(u64::from_le_bytes(*term)), index: LogIndex(u64::from_le_bytes(*index)) })
-}
-
-/// A list with outcomes of the entry itself only.
-const OUTCOMES_VERSION: u8 = 1;
-/// A list that contains outcomes of earlier entries.
-const REPEATS_VERSION: u8 = 2;
-
-/// The flag in the byte of an outcome for a position that follows.
-const REPEATED: u8 = 0x80;

@@ -1,15 +1,14 @@
 //! The encoding of a list of outcomes, as the leader answers a forwarded batch.
 //!
-//! Without outcomes of gradual pins and references, the list is encoded as in earlier releases: only a node that sent
-//! such commands receives the newer version.
+//! A list of basic outcomes has a compact form, of version 1 or 2. Any other list has version 3, and uses postcard.
 
-use blockraft_types::Position;
+use blockraft_types::{LogIndex, Position, Term};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::commands::batch::COMMANDS_MAX;
 use crate::outcomes::graph_outcome::{AnyOutcome, GraphOutcome};
-use crate::outcomes::outcome::{DecodeOutcomesError, Settled};
+use crate::outcomes::outcome::{DecodeOutcomesError, Outcome, Settled};
 
 #[derive(Serialize, Deserialize)]
 enum WireOutcome {
@@ -26,7 +25,7 @@ impl AnyOutcome {
             Self::Graph(_) => None,
         };
         if let Some(settled) = outcomes.iter().map(basic).collect::<Option<Vec<Settled>>>() {
-            return Settled::encode_list(&settled, position);
+            return encode_basic(&settled, position);
         }
         let outcome = |outcome: &Self| match outcome {
             Self::Basic(settled) => WireOutcome::Basic(*settled),
@@ -42,7 +41,7 @@ impl AnyOutcome {
     /// The bytes are not a list of outcomes, or have another version.
     pub fn decode_list(bytes: &[u8], position: Position) -> Result<Vec<Self>, DecodeOutcomesError> {
         let Some((&GRAPH_VERSION, rest)) = bytes.split_first() else {
-            return Ok(Settled::decode_list(bytes, position)?.into_iter().map(Self::Basic).collect());
+            return Ok(decode_basic(bytes, position)?.into_iter().map(Self::Basic).collect());
         };
         let (outcomes, rest) =
             postcard::take_from_bytes::<Vec<WireOutcome>>(rest).map_err(|_| DecodeOutcomesError::Malformed)?;
@@ -60,5 +59,60 @@ impl AnyOutcome {
     }
 }
 
-/// A list with outcomes of gradual pins or references. [`Settled::encode_list`] has the earlier versions.
+/// A version byte, then a byte per outcome. If another entry carried the command out, its position follows the byte.
+fn encode_basic(settled: &[Settled], position: Position) -> Bytes {
+    let is_repeated = |settled: &Settled| settled.position != position;
+    let version = if settled.iter().any(is_repeated) { REPEATS_VERSION } else { OUTCOMES_VERSION };
+    let mut bytes = vec![version];
+    for settled in settled {
+        let number = u8::from(settled.outcome);
+        if is_repeated(settled) {
+            bytes.push(number | REPEATED);
+            bytes.extend_from_slice(&settled.position.term.0.to_le_bytes());
+            bytes.extend_from_slice(&settled.position.index.0.to_le_bytes());
+        } else {
+            bytes.push(number);
+        }
+    }
+    bytes.into()
+}
+
+fn decode_basic(bytes: &[u8], position: Position) -> Result<Vec<Settled>, DecodeOutcomesError> {
+    let (&version, mut rest) = bytes.split_first().ok_or(DecodeOutcomesError::Empty)?;
+    if !(OUTCOMES_VERSION..=REPEATS_VERSION).contains(&version) {
+        return Err(DecodeOutcomesError::Version { found: version, supported: GRAPH_VERSION });
+    }
+    let mut list = Vec::new();
+    while let Some((&number, behind)) = rest.split_first() {
+        if list.len() == COMMANDS_MAX {
+            return Err(DecodeOutcomesError::TooMany { found: list.len() + rest.len() });
+        }
+        rest = behind;
+        let is_repeated = version == REPEATS_VERSION && number & REPEATED != 0;
+        let (number, position) = if is_repeated {
+            let position = take_position(&mut rest).ok_or(DecodeOutcomesError::Short { outcomes: list.len() })?;
+            (number & !REPEATED, position)
+        } else {
+            (number, position)
+        };
+        list.push(Settled { outcome: Outcome::try_from(number)?, position });
+    }
+    Ok(list)
+}
+
+fn take_position(rest: &mut &[u8]) -> Option<Position> {
+    let (term, behind) = rest.split_first_chunk::<8>()?;
+    let (index, behind) = behind.split_first_chunk::<8>()?;
+    *rest = behind;
+    Some(Position { term: Term(u64::from_le_bytes(*term)), index: LogIndex(u64::from_le_bytes(*index)) })
+}
+
+/// A list with outcomes of the entry itself only.
+const OUTCOMES_VERSION: u8 = 1;
+/// A list that contains outcomes of earlier entries.
+const REPEATS_VERSION: u8 = 2;
+/// A list with outcomes of gradual pins or references.
 const GRAPH_VERSION: u8 = 3;
+
+/// The flag in the byte of an outcome for a position that follows.
+const REPEATED: u8 = 0x80;

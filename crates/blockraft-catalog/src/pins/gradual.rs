@@ -18,7 +18,7 @@ use crate::outcomes::graph_outcome::GraphOutcome;
 use crate::owners::owner::Owner;
 use crate::pins::gradual_pin::{GradualPin, Holding, Part, PinPhase, PinSize};
 use crate::pins::label::Label;
-use crate::pins::pin::PinMode;
+use crate::pins::pin::{PinMode, StepLimits};
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_root::PinRoot;
 use crate::pins::pin_store::PinStore;
@@ -32,10 +32,7 @@ use crate::storage::keys::{Keys, Kind};
 use crate::storage::moment::RowError;
 use crate::storage::overlay::{after_prefix, behind};
 use crate::storage::record::{DecodeRecordError, LoadError, decode, encode};
-use crate::storage::row::Graphs;
 use blockraft_table::table::{Change, KeyRange};
-
-pub use crate::pins::pin::StepLimits;
 
 /// The records of gradual pins on top of a view of the table.
 pub(crate) struct GradualRun {
@@ -72,7 +69,7 @@ impl GradualRun {
         }
     }
 
-    /// Prepares for a command, whatever comes of the command: an older release can't read the entry.
+    /// Prepares for a command. The table has a record of the totals from then on, whatever comes of the command.
     pub(crate) fn begin(&mut self, dag: &DagRun<'_>) -> Result<(), RowError> {
         if self.store.totals.is_none() {
             let record = TotalsRecord::load(dag.view(), self.keys).map_err(|error| match error {
@@ -99,11 +96,6 @@ impl GradualRun {
     /// Likewise for [`ClusterVersion::Hosting`].
     pub(crate) fn knows_hosting(&self) -> bool {
         self.store.totals.as_ref().is_some_and(|totals| ClusterVersion::Hosting <= totals.version)
-    }
-
-    /// The format that the table needs, if the entries brought a command for gradual pins or references.
-    pub(crate) fn graphs(&self) -> Option<Graphs> {
-        self.store.totals.as_ref().map(TotalsRecord::graphs)
     }
 
     pub(crate) fn pin(&self, dag: &DagRun<'_>, id: &PinId) -> Result<Option<GradualPin>, RowError> {
@@ -302,7 +294,7 @@ impl GradualRun {
         Ok(pins.into_iter().find(|(_, pin)| keeps(pin)).map(|(id, _)| id))
     }
 
-    /// Whether the log has a request command. Before, members of earlier releases may apply the same entries.
+    /// Whether the log has a request command. Earlier entries are replayed under the rules of their time.
     fn has_requests(&self) -> bool {
         self.store.totals.as_ref().is_some_and(|totals| ClusterVersion::Requests <= totals.version)
     }

@@ -32,13 +32,6 @@ impl Notes {
         }
     }
 
-    /// Whether releases before [`Hosting`](crate::ClusterVersion::Hosting), which count the [`ORDER_NOTE`], reject the notes.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn needs_hosting(&self) -> bool {
-        !fit(self.0.iter())
-    }
-
     /// The user's notes of `meta`, with the [`ORDER_NOTE`] of these notes.
     pub(crate) fn with_meta(&self, meta: &Self) -> Self {
         let order = self.0.iter().filter(|(key, _)| key.as_str() == ORDER_NOTE);

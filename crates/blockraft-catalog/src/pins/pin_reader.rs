@@ -8,10 +8,9 @@ use crate::commands::cluster_version::ClusterVersion;
 use crate::graph::reach::{Lack, Missing};
 use crate::graph::vertex::Vertex;
 use crate::owners::owner::Owner;
-use crate::pins::gradual::StepLimits;
 use crate::pins::gradual_pin::{GradualPin, Part, PinPhase};
 use crate::pins::label::Label;
-use crate::pins::pin::PinMode;
+use crate::pins::pin::{PinMode, StepLimits};
 pub use crate::pins::pin_id::PinCursor;
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_root::PinRoot;
@@ -66,36 +65,6 @@ pub struct PinPage<I, A> {
 }
 
 impl<T: Table> CatalogReader<T> {
-    /// Whether the log ever had a command for gradual pins or references.
-    ///
-    /// Every member that applied the command runs a release with such commands.
-    ///
-    /// # Errors
-    /// As [`visible`](Self::visible).
-    pub fn knows_gradual_pins(&self) -> Result<bool, RowError> {
-        let view = self.view();
-        let (_, keys) = self.moment(view.as_ref())?;
-        Ok(view.get(&keys.totals()).map_err(|source| RowError::Table { source })?.is_some())
-    }
-
-    /// Whether the log ever had a [request command](crate::RequestCommand).
-    ///
-    /// # Errors
-    /// As [`visible`](Self::visible).
-    pub fn knows_requests(&self) -> Result<AsOf<bool>, RowError> {
-        let AsOf { position, value } = self.cluster_version()?;
-        Ok(AsOf { position, value: ClusterVersion::Requests <= value })
-    }
-
-    /// Whether the cluster has reached [`ClusterVersion::Upkeep`].
-    ///
-    /// # Errors
-    /// As [`visible`](Self::visible).
-    pub fn knows_upkeep(&self) -> Result<AsOf<bool>, RowError> {
-        let AsOf { position, value } = self.cluster_version()?;
-        Ok(AsOf { position, value: ClusterVersion::Upkeep <= value })
-    }
-
     /// The version of the commands and rules in use.
     ///
     /// # Errors

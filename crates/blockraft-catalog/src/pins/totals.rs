@@ -8,7 +8,6 @@ use crate::commands::cluster_version::ClusterVersion;
 use crate::storage::keys::{Keys, Kind};
 use crate::storage::moment::RowError;
 use crate::storage::record::{DecodeRecordError, LoadError, decode, decode_as, encode, encode_as};
-use crate::storage::row::Graphs;
 
 /// The number of records of each kind. The record exists once the catalog had a command for gradual pins.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,14 +35,11 @@ pub(crate) struct TotalsRecord {
 }
 
 impl TotalsRecord {
-    pub(crate) const fn graphs(&self) -> Graphs {
-        if matches!(self.version, ClusterVersion::Initial) { Graphs::Gradual } else { Graphs::Requests }
-    }
-
+    /// The bytes are part of the digest that members compare, so each state keeps the version that it always had.
     pub(crate) fn encode(&self) -> Vec<u8> {
         let Totals { shares, referrers, ledger, .. } = self.totals;
         match self.collects_since {
-            // The record's version is the cluster's, so an earlier release refuses the table and all its copies.
+            // From `Upkeep` on, the record's version is the cluster's.
             since if 0 < ledger => encode_as(self.version as u8, &(self.totals, since, shares, referrers, ledger)),
             since if ClusterVersion::Upkeep <= self.version => {
                 encode_as(self.version as u8, &(self.totals, since, shares, referrers))

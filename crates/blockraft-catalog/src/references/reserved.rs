@@ -1,32 +1,19 @@
 //! The references in which the program stores its own records.
 
 /// Declares the kinds in one table, so that none can be missing from a restore's list.
-///
-/// The released enum is exhaustive and can't grow, so a new kind goes under `constants`.
 macro_rules! kinds {
-    (
-        variants { $($(#[$doc:meta])* $kind:ident = $name:literal, $on_restore:ident;)* }
-        constants { $($(#[$const_doc:meta])* $constant:ident = $const_name:literal, $const_on_restore:ident;)* }
-    ) => {
+    ($($(#[$doc:meta])* $kind:ident = $name:literal, $on_restore:ident;)*) => {
         /// The prefix of each kind, and what a restore does with it.
-        const KINDS: &[(&str, OnRestore)] = &[
-            $((Reserved::$kind.prefix(), OnRestore::$on_restore),)*
-            $((Reserved::$constant, OnRestore::$const_on_restore),)*
-        ];
+        const KINDS: &[(&str, OnRestore)] = &[$((Reserved::$kind.prefix(), OnRestore::$on_restore),)*];
 
         /// A kind of reserved reference.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        #[non_exhaustive]
         pub enum Reserved {
             $($(#[$doc])* $kind,)*
         }
 
         impl Reserved {
-            $(
-                $(#[$const_doc])*
-                #[doc(hidden)]
-                pub const $constant: &str = concat!("blockraft/", $const_name);
-            )*
-
             /// The prefix of this kind's names. Without a final slash, it is the name of the kind's only reference.
             #[must_use]
             pub const fn prefix(self) -> &'static str {
@@ -39,60 +26,56 @@ macro_rules! kinds {
 }
 
 kinds! {
-    variants {
-        /// The rounds, results and alarm of catalog comparisons.
-        Audit = "audit/", Dropped;
-        /// A revoked key. A restored cluster has a new certificate authority, which never signed it.
-        RevokedKey = "lost-key/", Dropped;
-        /// An HTTP token.
-        Token = "token/", KeptWithTokens;
-        /// The bytes that a token has uploaded.
-        TokenUsage = "usage/", KeptWithTokens;
-        /// The time of the last backup.
-        LastBackup = "backup", Kept;
-        /// What distinguishes this cluster's backups from those of an earlier cluster with the same id.
-        Formation = "formation", Kept;
-        /// The root of MFS.
-        MfsRoot = "files", Kept;
-        /// The members that wait to change MFS.
-        MfsQueue = "files-queue", Kept;
-        /// The times at which a user's reference changed.
-        ReferenceTimes = "ref-time/", Kept;
-        /// What an IPNS name is bound to.
-        IpnsName = "name/", Kept;
-        /// The head of a cluster setting.
-        Setting = "config/", Kept;
-        /// A part of a cluster setting's value.
-        SettingPart = "config-part/", Kept;
-        /// The digests of a member's own settings.
-        MemberSettings = "config-member/", Kept;
-        /// Marks a member that has sites to serve, but no gateway.
-        NoGateway = "no-gateway/", Kept;
-        /// The public address of a member's gateway.
-        Gateway = "gateway/", Kept;
-        /// Marks a member that fetches from the IPFS network.
-        Fetcher = "fetcher/", Kept;
-        /// A pin that is being fetched.
-        FetchJob = "fetch/", Kept;
-        /// Further details of a fetch job.
-        FetchNote = "fetch-note/", Kept;
-        /// The member whose turn it is to rebuild its catalog.
-        Rebuild = "rebuild", Kept;
-    }
-    constants {
-        /// Marks a cluster as replaced in its bucket.
-        REPLACED = "replaced", Dropped;
-        /// The records of issued client keys. A restored cluster has a new certificate authority.
-        CLIENTS = "client/", Dropped;
-        /// The members' names. A restored cluster assigns ids again.
-        MEMBER_NAMES = "member/", Dropped;
-        /// The IPNS keys' names and tombstones. The members of a restored cluster record the key files that they have.
-        KEYS = "key/", Dropped;
-        /// Marks a member that needs no token on loopback, although owners have tokens.
-        OPEN_LOOPBACK = "open-loopback/", Kept;
-        /// The clusters that this one was restored from.
-        ANCESTORS = "ancestor/", Kept;
-    }
+    /// The rounds, results and alarm of catalog comparisons.
+    Audit = "audit/", Dropped;
+    /// A revoked key. A restored cluster has a new certificate authority, which never signed it.
+    RevokedKey = "lost-key/", Dropped;
+    /// An HTTP token.
+    Token = "token/", KeptWithTokens;
+    /// The bytes that a token has uploaded.
+    TokenUsage = "usage/", KeptWithTokens;
+    /// The time of the last backup.
+    LastBackup = "backup", Kept;
+    /// What distinguishes this cluster's backups from those of an earlier cluster with the same id.
+    Formation = "formation", Kept;
+    /// The root of MFS.
+    MfsRoot = "files", Kept;
+    /// The members that wait to change MFS.
+    MfsQueue = "files-queue", Kept;
+    /// The times at which a user's reference changed.
+    ReferenceTimes = "ref-time/", Kept;
+    /// What an IPNS name is bound to.
+    IpnsName = "name/", Kept;
+    /// The head of a cluster setting.
+    Setting = "config/", Kept;
+    /// A part of a cluster setting's value.
+    SettingPart = "config-part/", Kept;
+    /// The digests of a member's own settings.
+    MemberSettings = "config-member/", Kept;
+    /// Marks a member that has sites to serve, but no gateway.
+    NoGateway = "no-gateway/", Kept;
+    /// The public address of a member's gateway.
+    Gateway = "gateway/", Kept;
+    /// Marks a member that fetches from the IPFS network.
+    Fetcher = "fetcher/", Kept;
+    /// A pin that is being fetched.
+    FetchJob = "fetch/", Kept;
+    /// Further details of a fetch job.
+    FetchNote = "fetch-note/", Kept;
+    /// The member whose turn it is to rebuild its catalog.
+    Rebuild = "rebuild", Kept;
+    /// Marks a cluster as replaced in its bucket.
+    Replaced = "replaced", Dropped;
+    /// The records of issued client keys. A restored cluster has a new certificate authority.
+    Client = "client/", Dropped;
+    /// The members' names. A restored cluster assigns ids again.
+    MemberName = "member/", Dropped;
+    /// The IPNS keys' names and tombstones. The members of a restored cluster record the key files that they have.
+    IpnsKey = "key/", Dropped;
+    /// Marks a member that needs no token on loopback, although owners have tokens.
+    OpenLoopback = "open-loopback/", Kept;
+    /// The clusters that this one was restored from.
+    Ancestor = "ancestor/", Kept;
 }
 
 /// What a restore or a takeover does with a kind of reserved reference.

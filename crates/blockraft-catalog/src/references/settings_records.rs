@@ -12,7 +12,6 @@
 use blockraft_blocks::Cid;
 use serde::{Deserialize, Serialize};
 
-use crate::commands::cluster_version::ClusterVersion;
 use crate::references::reference::Target;
 use crate::references::reserved::Reserved;
 
@@ -68,18 +67,6 @@ pub fn reuse<'a>(runs: &[String], value: &'a str) -> (usize, &'a str) {
     (kept, rest)
 }
 
-/// The version that a cluster needs before this reference is changed, since an older member would ignore the setting.
-#[must_use]
-pub fn required_version(name: &str) -> Option<ClusterVersion> {
-    if let Some(key) = name.strip_prefix(SETTINGS) {
-        let is_further_denylist = key.strip_prefix("http_denylist").is_some_and(|rest| !rest.is_empty());
-        return Some(if is_further_denylist { ClusterVersion::Denylists } else { ClusterVersion::Upkeep });
-    }
-    // A head never names a run with a missing part.
-    let number = usize::from_str_radix(name.strip_prefix(PARTS)?.rsplit('/').next()?, 16).ok()?;
-    (SHORT_VALUE_BYTES_MAX / PART_BYTES < number).then_some(ClusterVersion::Hosting)
-}
-
 /// The target with a record.
 ///
 /// # Panics
@@ -91,7 +78,7 @@ pub fn cid_of(record: &impl Serialize) -> Cid {
 /// The longest value in bytes.
 pub const VALUE_BYTES_MAX: usize = 64 << 20;
 
-/// The longest value that release 0.3.0 reads. Only a denylist may be longer.
+/// The longest value of a setting other than a denylist, in bytes.
 pub const SHORT_VALUE_BYTES_MAX: usize = 4 << 20;
 
 /// So many fit into a head.
@@ -116,13 +103,7 @@ pub const PIN_EXPIRY_PAUSED: &str = "pin_expiry_paused";
 
 #[cfg(test)]
 mod tests {
-    use super::{ClusterVersion, Head, RUNS_MAX, Stored, VALUE_BYTES_MAX, cid_of, required_version, reuse};
-
-    #[test]
-    fn parts_that_release_0_3_never_wrote_need_the_next_version() {
-        let of_part = |number| required_version(&Stored { generation: 7, bytes: 0 }.part_name("key", number));
-        assert_eq!([0, 33_554, 33_555].map(of_part), [None, None, Some(ClusterVersion::Hosting)]);
-    }
+    use super::{Head, RUNS_MAX, Stored, VALUE_BYTES_MAX, cid_of, reuse};
 
     #[test]
     fn appended_lines_cost_a_few_lines_each_and_the_head_stays_a_record() {

@@ -12,7 +12,8 @@ use crate::pins::gradual_pin::GradualPin;
 use crate::pins::pin_id::PinId;
 use crate::storage::keys::{Keys, Kind};
 use crate::storage::record::{DecodeRecordError, decode};
-use crate::storage::row::{Row, Slot, StateRecord};
+use crate::storage::row::{Row, Slot};
+use crate::storage::state_record::StateRecord;
 use blockraft_table::table::{KeyRange, Pair, ReadError, View};
 
 /// Why a row could not be read.

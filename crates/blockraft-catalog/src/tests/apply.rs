@@ -6,6 +6,7 @@ use proptest::prelude::*;
 
 use super::history::{
     GENESIS, GROUP, Image, Log, apply_all, choices, delete, history, image, name, open, outcomes, put, put_inline,
+    settled,
 };
 use super::model::model;
 use crate::catalog::{Catalog, OpenError};
@@ -24,8 +25,8 @@ fn at(term: u64, index: u64) -> Position {
 #[test]
 fn a_put_makes_a_block_visible_with_its_length_and_position() {
     let mut catalog = open(&MemoryTable::new());
-    let applied = catalog.apply(&Log::new().commands([put(1)])).unwrap();
-    assert_eq!(applied.outcomes, [Settled { outcome: Outcome::Created, position: at(1, 1) }]);
+    let applied = catalog.apply_one(&Log::new().commands([put(1)])).unwrap();
+    assert_eq!(settled(&applied), [Settled { outcome: Outcome::Created, position: at(1, 1) }]);
     assert_eq!(applied.effects, [PayloadChange::Live { multihash: name(1), length: 101, inline: None }]);
     let row = catalog.reader().visible(&name(1)).unwrap();
     assert_eq!((row.position, row.value), (at(1, 1), Some(Row { length: 101, created: at(1, 1) })));
@@ -35,8 +36,8 @@ fn a_put_makes_a_block_visible_with_its_length_and_position() {
 #[test]
 fn a_put_of_a_visible_block_changes_nothing_and_keeps_its_first_row() {
     let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
-    catalog.apply(&log.commands([put(1)])).unwrap();
-    let again = catalog.apply(&log.commands([put(1)])).unwrap();
+    catalog.apply_one(&log.commands([put(1)])).unwrap();
+    let again = catalog.apply_one(&log.commands([put(1)])).unwrap();
     assert_eq!((outcomes(&again), again.effects.len()), (vec![Outcome::AlreadyPresent], 0));
     assert_eq!(catalog.reader().visible(&name(1)).unwrap().value.unwrap().created, at(1, 1));
     assert_eq!(catalog.state().blocks, 1);
@@ -56,7 +57,7 @@ fn a_delete_then_put_brings_the_block_back_as_created() {
 #[test]
 fn a_delete_of_nothing_says_absent() {
     let mut catalog = open(&MemoryTable::new());
-    let applied = catalog.apply(&Log::new().commands([delete(1), Command::Noop])).unwrap();
+    let applied = catalog.apply_one(&Log::new().commands([delete(1), Command::Noop])).unwrap();
     assert_eq!((outcomes(&applied), applied.effects), (vec![Outcome::Absent, Outcome::Nothing], vec![]));
     assert_eq!((catalog.state().blocks, catalog.state().bytes), (0, 0));
 }
@@ -64,7 +65,7 @@ fn a_delete_of_nothing_says_absent() {
 #[test]
 fn commands_of_one_entry_see_each_other_in_order() {
     let mut catalog = open(&MemoryTable::new());
-    let applied = catalog.apply(&Log::new().commands([put(1), put(1), delete(1), delete(1), put(2)])).unwrap();
+    let applied = catalog.apply_one(&Log::new().commands([put(1), put(1), delete(1), delete(1), put(2)])).unwrap();
     let expected = [Outcome::Created, Outcome::AlreadyPresent, Outcome::Deleted, Outcome::Absent, Outcome::Created];
     assert_eq!(outcomes(&applied), expected);
     let kinds: Vec<_> = applied.effects.iter().map(|effect| matches!(effect, PayloadChange::Live { .. })).collect();
@@ -75,7 +76,7 @@ fn commands_of_one_entry_see_each_other_in_order() {
 #[test]
 fn an_inlined_block_hands_its_bytes_to_the_data_plane() {
     let mut catalog = open(&MemoryTable::new());
-    let applied = catalog.apply(&Log::new().commands([put(1), put_inline(b"small"), put_inline(b"")])).unwrap();
+    let applied = catalog.apply_one(&Log::new().commands([put(1), put_inline(b"small"), put_inline(b"")])).unwrap();
     let inlined: Vec<_> = applied
         .effects
         .iter()
@@ -106,18 +107,18 @@ fn a_committed_body_that_can_not_be_read_stops_the_catalog_at_its_index() {
         (&[1, 0, 0], DecodeBatchError::Bodies { named: 0, found: 1 }),
     ] {
         let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
-        catalog.apply(&log.commands([put(1)])).unwrap();
+        catalog.apply_one(&log.commands([put(1)])).unwrap();
         let before = image(&catalog);
         let good = log.commands([put(2)]);
         let bad = log.entry(EntryKind::Command, Bytes::from_static(body));
         let after = log.commands([put(3)]);
-        let refusal = catalog.apply_many(&[good.clone(), bad.clone(), after.clone()]).unwrap_err();
+        let refusal = catalog.apply(&[good.clone(), bad.clone(), after.clone()], |_| None).unwrap_err();
         let ApplyError::Undecodable { position, source } = refusal else { panic!("{refusal}") };
         assert_eq!((position, source), (at(1, 3), expected));
         assert_eq!(image(&catalog), before, "nothing of the call was applied");
-        catalog.apply(&good).unwrap();
-        assert!(matches!(catalog.apply(&after), Err(ApplyError::OutOfOrder { .. })), "it can't be skipped");
-        assert!(matches!(catalog.apply(&bad), Err(ApplyError::Undecodable { .. })), "nor does it pass later");
+        catalog.apply_one(&good).unwrap();
+        assert!(matches!(catalog.apply_one(&after), Err(ApplyError::OutOfOrder { .. })), "it can't be skipped");
+        assert!(matches!(catalog.apply_one(&bad), Err(ApplyError::Undecodable { .. })), "nor does it pass later");
     }
 }
 
@@ -125,30 +126,30 @@ fn a_committed_body_that_can_not_be_read_stops_the_catalog_at_its_index() {
 fn an_entry_out_of_order_is_refused() {
     let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
     let [first, second, third] = [log.blank(), log.blank(), log.blank()];
-    assert!(matches!(catalog.apply(&second), Err(ApplyError::OutOfOrder { .. })));
-    catalog.apply_many(&[first.clone(), second.clone()]).unwrap();
+    assert!(matches!(catalog.apply_one(&second), Err(ApplyError::OutOfOrder { .. })));
+    catalog.apply(&[first.clone(), second.clone()], |_| None).unwrap();
     for entry in [first, second] {
-        let refusal = catalog.apply(&entry).unwrap_err();
+        let refusal = catalog.apply_one(&entry).unwrap_err();
         assert!(matches!(refusal, ApplyError::OutOfOrder { applied, .. } if applied == at(1, 2)), "{refusal}");
     }
-    catalog.apply(&third).unwrap();
+    catalog.apply_one(&third).unwrap();
 }
 
 #[test]
 fn an_entry_of_an_earlier_term_is_refused() {
     let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
     log.position.term = Term(5);
-    catalog.apply(&log.blank()).unwrap();
+    catalog.apply_one(&log.blank()).unwrap();
     log.position.term = Term(4);
-    assert!(matches!(catalog.apply(&log.blank()), Err(ApplyError::OutOfOrder { .. })));
+    assert!(matches!(catalog.apply_one(&log.blank()), Err(ApplyError::OutOfOrder { .. })));
 }
 
 #[test]
 fn an_entry_of_another_log_is_refused() {
     let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
     let mut other = Log { chain: ChainDigest::from_bytes([8; 16]), ..Log::new() };
-    assert!(matches!(catalog.apply(&other.blank()), Err(ApplyError::Chain { position }) if position == at(1, 1)));
-    catalog.apply(&log.blank()).unwrap();
+    assert!(matches!(catalog.apply_one(&other.blank()), Err(ApplyError::Chain { position }) if position == at(1, 1)));
+    catalog.apply_one(&log.blank()).unwrap();
 }
 
 #[test]
@@ -156,14 +157,14 @@ fn a_body_that_is_not_its_heads_is_refused() {
     let mut catalog = open(&MemoryTable::new());
     let mut entry = Log::new().commands([put(1)]);
     entry.body = Log::new().commands([put(2)]).body;
-    assert!(matches!(catalog.apply(&entry), Err(ApplyError::Body { position }) if position == at(1, 1)));
+    assert!(matches!(catalog.apply_one(&entry), Err(ApplyError::Body { position }) if position == at(1, 1)));
 }
 
 #[test]
 fn a_table_of_another_log_or_release_is_refused_by_name() {
     let table = MemoryTable::new();
     let mut catalog = open(&table);
-    catalog.apply(&Log::new().commands([put(1)])).unwrap();
+    catalog.apply_one(&Log::new().commands([put(1)])).unwrap();
     let other = ChainDigest::from_bytes([8; 16]);
     let refusal = Catalog::open(table.clone(), GROUP, other).unwrap_err();
     assert!(matches!(refusal, OpenError::Foreign { found: GENESIS, .. }), "{refusal}");
@@ -187,8 +188,8 @@ fn groups_share_a_table_without_seeing_each_other() {
     let table = MemoryTable::new();
     let mut first = open(&table);
     let mut second = Catalog::open(table.clone(), GroupId(1), GENESIS).unwrap();
-    first.apply(&Log::new().commands([put(1), put(2)])).unwrap();
-    second.apply(&Log::new().commands([put(2), put(3), put(4)])).unwrap();
+    first.apply_one(&Log::new().commands([put(1), put(2)])).unwrap();
+    second.apply_one(&Log::new().commands([put(2), put(3), put(4)])).unwrap();
     assert_eq!((image(&first).rows.len(), image(&second).rows.len()), (2, 3));
     assert_eq!(first.reader().visible(&name(3)).unwrap().value, None);
     assert_eq!(image(&Catalog::open(table, GroupId(1), GENESIS).unwrap()), image(&second));
@@ -220,7 +221,7 @@ proptest! {
                 break;
             }
             let (some, others) = rest.split_at((*size).min(rest.len()));
-            applied.extend(split.apply_many(some).unwrap());
+            applied.extend(split.apply(some, |_| None).unwrap());
             rest = others;
         }
         prop_assert_eq!(applied, expected);
@@ -247,7 +248,7 @@ proptest! {
     fn arbitrary_committed_bytes_stop_or_apply_and_never_panic(body in any::<Vec<u8>>()) {
         let entry = Log::new().entry(EntryKind::Command, body.into());
         let mut catalog = open(&MemoryTable::new());
-        match catalog.apply(&entry) {
+        match catalog.apply_one(&entry) {
             Ok(_) => prop_assert_eq!(catalog.state().position, at(1, 1)),
             Err(ApplyError::Undecodable { position, .. }) => {
                 prop_assert_eq!((position, catalog.state().position), (at(1, 1), Position::ZERO));

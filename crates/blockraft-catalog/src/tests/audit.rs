@@ -20,7 +20,7 @@ fn pinned() -> (MemoryTable, Catalog<MemoryTable>, Log) {
     let table = MemoryTable::new();
     let (mut catalog, mut log) = (open(&table), Log::new());
     let links = [1, 2, 3].map(|root| link(node(root), [leaf(root + 3), leaf(7)]));
-    catalog.apply(&log.commands((1..=8).map(put).chain(links))).unwrap();
+    catalog.apply_one(&log.commands((1..=8).map(put).chain(links))).unwrap();
     graph(&mut catalog, &mut log, add_pin(node(1), "shared"));
     graph(&mut catalog, &mut log, open_pin(node(2), PinMode::Recursive, "private"));
     basic(&mut catalog, &mut log, Command::Pin { root: node(3), mode: PinMode::Recursive });
@@ -97,8 +97,8 @@ fn a_round_is_seen_at_its_own_entry_amid_others() {
     let hook: Arc<dyn Fn() + Send + Sync> =
         Arc::new(move || noted.lock().push(reader.export().unwrap().manifest().state.position));
     catalog.reader().on_audit(Arc::downgrade(&hook));
-    let entries = [log.commands([put(9)]), log.any([set(AUDIT_ROUND)]), log.commands([put(10)])];
-    assert_eq!(catalog.apply_many(&entries).unwrap().len(), 3);
+    let entries = [log.commands([put(9)]), log.commands([set(AUDIT_ROUND)]), log.commands([put(10)])];
+    assert_eq!(catalog.apply(&entries, |_| None).unwrap().len(), 3);
     assert_eq!(*seen.lock(), [entries[1].head.position]);
 }
 
@@ -117,7 +117,7 @@ fn a_missing_block_is_found_beyond_the_limits_of_immediate_pins() {
     let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
     catalog.limit_pins(crate::PinLimits { vertices_max: 100, links_max: 100 });
     for hundred in 0..50 {
-        catalog.apply(&log.commands((hundred * 100..hundred * 100 + 100).map(put))).unwrap();
+        catalog.apply_one(&log.commands((hundred * 100..hundred * 100 + 100).map(put))).unwrap();
     }
     basic(&mut catalog, &mut log, link(node(0), (1..5_000).map(leaf)));
     let reader = catalog.reader();
@@ -135,7 +135,7 @@ fn a_missing_block_is_found_beyond_the_limits_of_immediate_pins() {
 #[test]
 fn a_check_that_forgets_parents_does_not_follow_every_path() {
     let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
-    catalog.apply(&log.commands((0..62).map(put))).unwrap();
+    catalog.apply_one(&log.commands((0..62).map(put))).unwrap();
     // Twenty diamonds in a row have 2^20 paths.
     for top in (0..60).step_by(3) {
         basic(&mut catalog, &mut log, link(node(top), [node(top + 1), node(top + 2)]));

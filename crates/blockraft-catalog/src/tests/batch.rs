@@ -2,7 +2,7 @@
 
 use blockraft_blocks::limits::BLOCK_BYTES_MAX;
 use blockraft_blocks::{Codec, HashCode, Multihash};
-use blockraft_types::{ImportId, LogIndex, Position, Term};
+use blockraft_types::{ImportId, LogIndex};
 use bytes::Bytes;
 use proptest::prelude::*;
 
@@ -11,9 +11,9 @@ use crate::commands::batch::{
     BATCH_BYTES_MAX, BatchBuilder, BatchLimits, COMMANDS_MAX, DecodeBatchError, INLINE_BYTES_MAX, PushError, WALKS_MAX,
     decode, encode,
 };
-use crate::commands::command::{Command, Request};
+use crate::commands::command::Command;
+use crate::commands::graph_command::{AnyCommand, Request};
 use crate::graph::links::{LINKS_BYTES_MAX, LINKS_MAX, Links, LinksError};
-use crate::outcomes::outcome::{DecodeOutcomesError, Outcome, Settled};
 use crate::pins::pin::PinMode;
 
 const FORMAT: BatchLimits =
@@ -88,10 +88,8 @@ fn bytes_that_are_no_batch_are_refused_by_name() {
     let longer = Bytes::from([&good[..], b"!"].concat());
     assert_eq!(decode(&longer), Err(DecodeBatchError::Bodies { named: 8, found: 9 }));
     let mut newer = good.to_vec();
-    newer[0] = 4;
-    assert_eq!(decode(&newer.into()), Err(DecodeBatchError::Version { found: 4, supported: 3 }));
-    let opens = Bytes::from_static(&[1, 1, 4]);
-    assert_eq!(decode(&opens), Err(DecodeBatchError::Newer { number: 0 }), "there were no sessions in version 1");
+    newer[0] = 10;
+    assert_eq!(decode(&newer.into()), Err(DecodeBatchError::Version { found: 10, supported: 9 }));
     assert_eq!(decode(&Bytes::from_static(&[1, 0x81, 0x20])), Err(DecodeBatchError::TooMany { found: 4097 }));
     let enormous = Bytes::from(vec![1; BATCH_BYTES_MAX + 1]);
     assert_eq!(decode(&enormous), Err(DecodeBatchError::TooLong { bytes: BATCH_BYTES_MAX + 1 }));
@@ -142,52 +140,13 @@ fn a_block_has_so_many_links_and_no_more() {
 }
 
 #[test]
-fn a_batch_of_an_older_version_has_no_command_of_a_newer_one() {
-    let commands = [Command::OpenImport, Command::Collect { multihash: name(1) }];
-    for command in commands {
-        let mut body = encode([command], FORMAT).unwrap().to_vec();
-        assert_eq!(body[0], 3);
-        body[0] = 2;
-        assert_eq!(decode(&body.into()), Err(DecodeBatchError::Newer { number: 0 }));
-    }
-}
-
-#[test]
 fn inlined_blocks_are_slices_of_the_body() {
     let body = encode([put_inline(b"one"), put_inline(b"three")], FORMAT).unwrap();
     for request in decode(&body).unwrap() {
-        let Command::Put { inline: Some(inline), .. } = request.command else { panic!("both were inlined") };
+        let AnyCommand::Basic(Command::Put { inline: Some(inline), .. }) = request.command else {
+            panic!("both were inlined")
+        };
         assert!(body.as_ptr_range().contains(&inline.as_ptr()));
-    }
-}
-
-#[test]
-fn lists_of_outcomes_come_back_and_nothing_else_passes_for_one() {
-    let here = Position { term: Term(3), index: LogIndex(9) };
-    let settled = |number| Settled { outcome: Outcome::try_from(number).unwrap(), position: here };
-    let all: Vec<Settled> = (1..=25).map(settled).collect();
-    let bytes = Settled::encode_list(&all, here);
-    assert_eq!(bytes[0], 1);
-    assert_eq!(bytes[1..], (1..=25).collect::<Vec<u8>>());
-    assert_eq!(Settled::decode_list(&bytes, here).unwrap(), all);
-    assert_eq!(Settled::decode_list(&[], here), Err(DecodeOutcomesError::Empty));
-    assert_eq!(Settled::decode_list(&[3], here), Err(DecodeOutcomesError::Version { found: 3, supported: 2 }));
-    assert_eq!(Settled::decode_list(&[1, 26], here), Err(DecodeOutcomesError::Unknown { found: 26 }));
-    assert_eq!(Settled::decode_list(&[1, 0x81], here), Err(DecodeOutcomesError::Unknown { found: 0x81 }));
-    let longer = vec![1; COMMANDS_MAX + 2];
-    assert_eq!(Settled::decode_list(&longer, here), Err(DecodeOutcomesError::TooMany { found: COMMANDS_MAX + 1 }));
-}
-
-#[test]
-fn an_outcome_of_an_earlier_entry_travels_with_its_position() {
-    let here = Position { term: Term(3), index: LogIndex(9) };
-    let earlier = Position { term: Term(2), index: LogIndex(258) };
-    let list = [here, earlier, here].map(|position| Settled { outcome: Outcome::Deleted, position });
-    let bytes = Settled::encode_list(&list, here);
-    assert_eq!(&bytes[..], [2, 3, 0x83, 2, 0, 0, 0, 0, 0, 0, 0, 2, 1, 0, 0, 0, 0, 0, 0, 3]);
-    assert_eq!(Settled::decode_list(&bytes, here).unwrap(), list);
-    for cut in 3..19 {
-        assert_eq!(Settled::decode_list(&bytes[..cut], here), Err(DecodeOutcomesError::Short { outcomes: 1 }));
     }
 }
 

@@ -4,7 +4,7 @@ use blockraft_table::memory::MemoryTable;
 use blockraft_types::{EntryKind, LogIndex, NodeId};
 use bytes::Bytes;
 
-use super::golden::{hex, lines, unhex};
+use super::golden::{check_batch, hex, lines};
 use super::history::{Log, delete, name, open, put};
 use super::snapshot::{exported, import};
 use crate::catalog::Catalog;
@@ -12,9 +12,8 @@ use crate::cold::ColdChange::{self, *};
 use crate::cold::{
     Amount, Backfill, ColdCommand, Epoch, Offsets, Place, Report, Stamp, Tier, is_left_in_bucket, is_safe_in_bucket,
 };
-use crate::commands::batch::{self, BatchBuilder, BatchLimits};
 use crate::commands::command::Command;
-use crate::commands::graph_command::{AnyRequest, GraphCommand};
+use crate::commands::graph_command::{GraphCommand, Request};
 use crate::commands::names::Names;
 use crate::copies::dump::DumpPage;
 use crate::copies::snapshot::SnapshotImportError;
@@ -44,7 +43,7 @@ impl Bench {
     /// A catalog with a bucket, and with the blocks 1 and 2 in the queue.
     fn new() -> Self {
         let table = MemoryTable::new();
-        let mut bench = Self { catalog: open(&table), table, log: Log::new() };
+        let mut bench = Self { catalog: open(&table), table, log: Log::with_old_batches() };
         bench.basic([put(1)]);
         let since = bench.done(Propose(Label::new("s3://b").unwrap()));
         bench.done(Attach(since));
@@ -54,11 +53,11 @@ impl Bench {
     }
 
     fn basic(&mut self, commands: impl IntoIterator<Item = Command>) {
-        self.catalog.apply(&self.log.commands(commands)).unwrap();
+        self.catalog.apply_one(&self.log.commands(commands)).unwrap();
     }
 
     fn try_to(&mut self, change: ColdChange) -> Option<Stamp> {
-        match self.catalog.apply_any(&[self.log.any([cold(change)])], |_| None).unwrap()[0].outcomes[..] {
+        match self.catalog.apply(&[self.log.commands([cold(change)])], |_| None).unwrap()[0].outcomes[..] {
             [AnyOutcome::Graph(GraphOutcome::ColdDone { stamp })] => Some(stamp),
             ref outcomes => {
                 assert_eq!(outcomes, [AnyOutcome::Graph(GraphOutcome::ColdRefused)]);
@@ -239,10 +238,10 @@ fn a_forced_recovery_begins_an_epoch_and_stops_evictions_until_a_survey() {
     let mut bench = Bench::new();
     bench.pack(&[1]);
     let members = || EntryKind::Membership(Box::default());
-    bench.catalog.apply(&bench.log.entry(members(), Bytes::new())).unwrap();
+    bench.catalog.apply_one(&bench.log.entry(members(), Bytes::new())).unwrap();
     assert!(bench.tier().owns(Epoch(0)), "a leader's change of members is no recovery");
     bench.log.position.term.0 += 1;
-    bench.catalog.apply(&bench.log.entry(members(), Bytes::new())).unwrap();
+    bench.catalog.apply_one(&bench.log.entry(members(), Bytes::new())).unwrap();
     assert!(!bench.tier().owns(Epoch(0)) && bench.needed(1).is_none());
     bench.refused(Surveyed(Epoch(0)));
     bench.refused(WantPurge);
@@ -267,7 +266,7 @@ fn a_detachment_ends_evictions_and_only_its_own_answers_end_it() {
     let second = bench.done(BeginDetach);
     bench.refused(Report(first, Report { node: NodeId(1), is_ready: true, trouble: None }));
     bench.refused(Detach(first));
-    bench.catalog.apply(&bench.log.entry(EntryKind::Membership(Box::default()), Bytes::new())).unwrap();
+    bench.catalog.apply_one(&bench.log.entry(EntryKind::Membership(Box::default()), Bytes::new())).unwrap();
     bench.refused(Detach(second));
     bench.done(Detach(bench.tier().since));
     let reader = bench.catalog.reader();
@@ -334,17 +333,15 @@ fn commands_and_records_are_read_and_written_as_ever() {
         Adopt,
     ]
     .map(cold);
-    let mut builder = BatchBuilder::new(BatchLimits::default());
-    commands.iter().try_for_each(|command| builder.push_any(command.clone())).unwrap();
     let mut bench = Bench::new();
     bench.pack(&[1]);
     bench.checkpoint();
     bench.done(Report(bench.tier().since, report));
     let bonds = exported(&bench.catalog).1.concat().into_iter().map(|row| hex(&row.bond));
-    let found: Vec<String> = [hex(&builder.finish())].into_iter().chain(bonds).chain(lines(&bench.table)).collect();
+    let found: Vec<String> = bonds.chain(lines(&bench.table)).collect();
     let golden: Vec<&str> = include_str!("golden/bucket.v6.hex").lines().collect();
-    assert_eq!(found.join("\n"), golden.join("\n"));
-    assert_eq!(batch::decode_any(&unhex(golden[0]).into()).unwrap(), commands.map(AnyRequest::from));
+    assert_eq!(found, golden[1..]);
+    check_batch(golden[0], &commands.map(Request::from));
     assert_eq!(open(&bench.table).reader().tier().unwrap().value, Some(bench.tier()));
 }
 

@@ -12,7 +12,7 @@ use super::snapshot::{sound_digest, take_over};
 use crate::catalog::Catalog;
 use crate::cold::ColdChange::*;
 use crate::cold::{Amount, Backfill, Pack, PackState, Placed, Stamp, Tier};
-use crate::commands::graph_command::AnyRequest;
+use crate::commands::graph_command::Request;
 use crate::commands::names::Names;
 use crate::pins::label::Label;
 
@@ -23,7 +23,7 @@ fn history(catalog: &mut Catalog<MemoryTable>, choices: &[(u8, u64)]) -> Vec<Ent
         let (tier, packs, _) = image(catalog);
         let (since, block) = (tier.map_or(Stamp::ZERO, |tier| tier.since), choice % 6);
         let pack = packs.iter().rev().nth(choice as usize % 2).map_or(Stamp::ZERO, |pack| pack.id);
-        let request: AnyRequest = match kind {
+        let request: Request = match kind {
             0..6 => put(block).into(),
             6..9 => delete(block).into(),
             9 => cold(Propose(Label::default())).into(),
@@ -38,8 +38,8 @@ fn history(catalog: &mut Catalog<MemoryTable>, choices: &[(u8, u64)]) -> Vec<Ent
             29 | 30 => cold(Condemn(pack, 0)).into(),
             _ => cold(Forget(pack)).into(),
         };
-        let entry = log.any([request]);
-        catalog.apply(&entry).unwrap();
+        let entry = log.commands([request]);
+        catalog.apply_one(&entry).unwrap();
         check_totals(catalog);
         entry
     };
@@ -91,11 +91,11 @@ proptest! {
         let entries = history(&mut catalog, &choices);
         let (mut grouped, mut copy) = (open(&together), open(&MemoryTable::new()));
         let (first, rest) = entries.split_at(group.min(entries.len()));
-        grouped.apply_many(first).unwrap();
+        grouped.apply(first, |_| None).unwrap();
         take_over(&mut copy, &grouped);
         for entries in rest.chunks(group) {
-            grouped.apply_many(entries).unwrap();
-            copy.apply_many(entries).unwrap();
+            grouped.apply(entries, |_| None).unwrap();
+            copy.apply(entries, |_| None).unwrap();
         }
         prop_assert_eq!(lines(&together), lines(&singly));
         prop_assert_eq!(image(&copy), image(&catalog));

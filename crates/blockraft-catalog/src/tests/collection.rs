@@ -168,7 +168,7 @@ fn a_put_of_a_present_block_protects_the_block_with_and_without_a_session() {
     cluster.open_import();
     assert_eq!(cluster.put(1), Outcome::AlreadyPresent);
     let entry = cluster.log.commands([in_turn(session, 1, 1, put(2))]);
-    cluster.catalog.apply(&entry).unwrap();
+    cluster.catalog.apply_one(&entry).unwrap();
     assert_eq!(cluster.left_of(&[1, 2]), [1, 2]);
 }
 
@@ -227,7 +227,7 @@ fn imports_and_commands_of_one_entry_are_taken_in_their_order() {
     cluster.put(2);
     let collect = |block| GraphCommand::CollectOlder { names: names(&[block]), before: LogIndex(u64::MAX) };
     let import = ImportId { opened: cluster.log.position.index.next(), number: 0 };
-    let entry = cluster.log.any([
+    let entry = cluster.log.commands([
         Command::OpenImport.into(),
         put(1).into(),
         put(3).into(),
@@ -235,9 +235,9 @@ fn imports_and_commands_of_one_entry_are_taken_in_their_order() {
         collect(2).into(),
         collect(3).into(),
         Command::EndImport { import }.into(),
-        crate::commands::graph_command::AnyRequest::from(collect(1)),
+        crate::commands::graph_command::Request::from(collect(1)),
     ]);
-    cluster.catalog.apply(&entry).unwrap();
+    cluster.catalog.apply_one(&entry).unwrap();
     assert_eq!(cluster.put(2), Outcome::Created);
     assert_eq!(cluster.put(3), Outcome::AlreadyPresent);
     assert_eq!(cluster.put(1), Outcome::AlreadyPresent, "no block goes in the entry that put or renewed the block");

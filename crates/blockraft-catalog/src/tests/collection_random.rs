@@ -10,7 +10,7 @@ use super::gradual::leaf;
 use super::history::{Log, name, open, put};
 use crate::catalog::Catalog;
 use crate::commands::command::Command;
-use crate::commands::graph_command::{AnyRequest, GraphCommand};
+use crate::commands::graph_command::{GraphCommand, Request};
 use crate::commands::names::Names;
 use crate::pins::pin::PinMode;
 use blockraft_table::memory::MemoryTable;
@@ -35,15 +35,15 @@ impl World {
         Self { newest, node, log: Log::new(), ahead, found, looks }
     }
 
-    fn commit(&mut self, command: impl Into<AnyRequest>) {
-        let entry = self.log.any([command]);
-        self.newest.apply(&entry).unwrap();
+    fn commit(&mut self, command: impl Into<Request>) {
+        let entry = self.log.commands([command]);
+        self.newest.apply_one(&entry).unwrap();
         self.ahead.push(entry);
     }
 
     fn catch_up(&mut self, entries: usize) {
         for entry in self.ahead.drain(..entries.min(self.ahead.len())) {
-            self.node.apply(&entry).unwrap();
+            self.node.apply_one(&entry).unwrap();
         }
     }
 

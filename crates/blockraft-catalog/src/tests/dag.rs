@@ -9,7 +9,7 @@ use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
 
-use super::history::{Log, choices, delete, history, image, in_turn, name, open, outcomes, put, vertex};
+use super::history::{Log, choices, delete, history, image, in_turn, name, open, outcomes, put, settled, vertex};
 use super::model::{Limits, Model};
 use crate::callers::imports::ImportLimits;
 use crate::callers::sessions::SessionLimits;
@@ -57,7 +57,7 @@ fn collect(block: u64) -> Command {
 /// The outcomes of the commands, with one entry per command.
 fn come_to(commands: impl IntoIterator<Item = Command>) -> Vec<Outcome> {
     let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
-    let apply = |command| outcomes(&catalog.apply(&log.commands([command])).unwrap());
+    let apply = |command| outcomes(&catalog.apply_one(&log.commands([command])).unwrap());
     commands.into_iter().flat_map(apply).collect()
 }
 
@@ -65,16 +65,16 @@ fn come_to(commands: impl IntoIterator<Item = Command>) -> Vec<Outcome> {
 fn a_recursive_pin_holds_everything_that_its_root_leads_to_and_nothing_else() {
     let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
     let graph = [link(node(1), [node(2), leaf(3)]), link(node(2), [leaf(3), leaf(4)]), pin(node(1))];
-    catalog.apply(&log.commands((1..=5).map(put).chain(graph))).unwrap();
-    let applied = catalog.apply(&log.commands((1..=5).map(delete))).unwrap();
+    catalog.apply_one(&log.commands((1..=5).map(put).chain(graph))).unwrap();
+    let applied = catalog.apply_one(&log.commands((1..=5).map(delete))).unwrap();
     let held = [Outcome::HeldByPin; 4];
     assert_eq!(outcomes(&applied), [&held[..], &[Outcome::Deleted]].concat());
     assert_eq!(applied.effects, [PayloadChange::Dead { multihash: name(5), length: 105 }]);
-    let applied = catalog.apply(&log.commands((1..=5).map(collect))).unwrap();
+    let applied = catalog.apply_one(&log.commands((1..=5).map(collect))).unwrap();
     assert_eq!(outcomes(&applied), [&held[..], &[Outcome::Absent]].concat());
     assert_eq!(catalog.state().blocks, 4);
 
-    let applied = catalog.apply(&log.commands([unpin(node(1)), collect(3), delete(1), unpin(node(1))])).unwrap();
+    let applied = catalog.apply_one(&log.commands([unpin(node(1)), collect(3), delete(1), unpin(node(1))])).unwrap();
     let expected = [Outcome::Unpinned, Outcome::Collected, Outcome::Deleted, Outcome::NotPinned];
     assert_eq!(outcomes(&applied), expected);
     assert_eq!(catalog.reader().bond(&name(1)).unwrap().value, None, "a bond goes with its row");
@@ -134,7 +134,7 @@ fn a_pin_that_was_not_set_holds_nothing() {
 fn what_two_pins_cover_is_held_until_both_are_taken_away() {
     let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
     let graph = [link(node(1), [leaf(3)]), link(node(2), [leaf(3)]), pin(node(1)), pin(node(2)), pin_directly(leaf(3))];
-    catalog.apply(&log.commands((1..=3).map(put).chain(graph))).unwrap();
+    catalog.apply_one(&log.commands((1..=3).map(put).chain(graph))).unwrap();
     let bond = catalog.reader().bond(&name(3)).unwrap().value.unwrap();
     assert_eq!(bond, Bond { holders: 3, pins: [(Codec::RAW, PinMode::Direct)].into(), ..Bond::default() });
     let unpin_directly = Command::Unpin { root: leaf(3), mode: PinMode::Direct };
@@ -147,7 +147,7 @@ fn what_two_pins_cover_is_held_until_both_are_taken_away() {
         Outcome::Unpinned,
         Outcome::Deleted,
     ];
-    assert_eq!(outcomes(&catalog.apply(&log.commands(commands)).unwrap()), expected);
+    assert_eq!(outcomes(&catalog.apply_one(&log.commands(commands)).unwrap()), expected);
 }
 
 /// Pins count blocks, not vertices or paths.
@@ -160,12 +160,12 @@ fn a_pin_holds_a_block_once_however_often_it_leads_there() {
         link(node(4), [leaf(3), node(1)]),
         pin(node(1)),
     ];
-    let applied = catalog.apply(&log.commands((1..=4).map(put).chain(graph))).unwrap();
+    let applied = catalog.apply_one(&log.commands((1..=4).map(put).chain(graph))).unwrap();
     assert_eq!(outcomes(&applied).last(), Some(&Outcome::Pinned), "a circle, which no hash allows, ends too");
     for block in 1..=4 {
         assert_eq!(catalog.reader().bond(&name(block)).unwrap().value.unwrap().holders, 1);
     }
-    catalog.apply(&log.commands([unpin(node(1))])).unwrap();
+    catalog.apply_one(&log.commands([unpin(node(1))])).unwrap();
     assert_eq!(catalog.reader().bond(&name(3)).unwrap().value, None, "no bond is kept of what nothing binds");
 }
 
@@ -192,7 +192,7 @@ fn the_first_word_on_what_a_block_links_to_stands_until_the_block_goes() {
         Outcome::Created,
         Outcome::Linked,
     ];
-    assert_eq!(outcomes(&catalog.apply(&log.commands(commands)).unwrap()), expected);
+    assert_eq!(outcomes(&catalog.apply_one(&log.commands(commands)).unwrap()), expected);
     let links = catalog.reader().links(&node(1)).unwrap().value.unwrap();
     assert_eq!(links.as_slice(), [leaf(4)]);
 }
@@ -223,8 +223,8 @@ fn a_pin_covers_so_much_and_no_more() {
         let first = link(node(0), (1..=children).map(node));
         let others = (1..=children).map(|child| link(node(child), [node(0)]));
         let pins = [pin(node(0)), pin_directly(node(0))];
-        catalog.apply(&log.commands((0..=children).map(put).chain([first]).chain(others))).unwrap();
-        let applied = catalog.apply(&log.commands(pins)).unwrap();
+        catalog.apply_one(&log.commands((0..=children).map(put).chain([first]).chain(others))).unwrap();
+        let applied = catalog.apply_one(&log.commands(pins)).unwrap();
         (outcomes(&applied), catalog.reader().reach(node(0), 9).unwrap().value)
     };
     // Two children: three vertices with four links.
@@ -236,7 +236,7 @@ fn a_pin_covers_so_much_and_no_more() {
         let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
         catalog.limit_pins(limits);
         let commands = (0..=visible).map(put).chain([link(node(0), (1..=children).map(leaf)), pin(node(0))]);
-        outcomes(&catalog.apply(&log.commands(commands)).unwrap()).pop().unwrap()
+        outcomes(&catalog.apply_one(&log.commands(commands)).unwrap()).pop().unwrap()
     };
     assert_eq!((flat(3, 3), flat(4, 4)), (Outcome::Pinned, Outcome::TooLarge));
     assert_eq!((flat(3, 2), flat(4, 3)), (Outcome::Incomplete, Outcome::TooLarge), "too large is too large");
@@ -250,12 +250,12 @@ fn what_is_missing_is_named_nearest_to_the_root_first() {
     let no_block = |vertex| Missing { vertex, lack: Lack::Block };
     assert_eq!(reach(&catalog, 9).value, missing(&[no_block(node(1))]));
     let graph = [link(node(1), [node(2), leaf(3), node(4)]), link(node(2), [leaf(5)])];
-    catalog.apply(&log.commands([put(1), put(2), put(4)].into_iter().chain(graph))).unwrap();
+    catalog.apply_one(&log.commands([put(1), put(2), put(4)].into_iter().chain(graph))).unwrap();
     let all = [no_block(leaf(3)), Missing { vertex: node(4), lack: Lack::Links }, no_block(leaf(5))];
     assert_eq!((reach(&catalog, 9).value, reach(&catalog, 9).position.index), (missing(&all), LogIndex(1)));
     assert_eq!(reach(&catalog, 2).value, missing(&all[..2]));
     assert_eq!(reach(&catalog, 0).value, missing(&all[..1]));
-    catalog.apply(&log.commands([put(3), put(5), link(node(4), [])])).unwrap();
+    catalog.apply_one(&log.commands([put(3), put(5), link(node(4), [])])).unwrap();
     assert_eq!(reach(&catalog, 9).value, Completeness::Complete { blocks: 5 });
 }
 
@@ -263,7 +263,7 @@ fn what_is_missing_is_named_nearest_to_the_root_first() {
 fn a_collector_is_shown_every_block_that_no_pin_covers() {
     let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
     let graph = [link(node(1), (2..=9).map(leaf)), pin(node(1)), link(node(12), [])];
-    catalog.apply(&log.commands((1..=20).map(put).chain(graph))).unwrap();
+    catalog.apply_one(&log.commands((1..=20).map(put).chain(graph))).unwrap();
     let mut expected: Vec<_> = (10..=20).map(name).collect();
     expected.sort();
     for limit in [1, 3, LIST_LIMIT_MAX] {
@@ -285,9 +285,9 @@ fn a_collector_is_shown_every_block_that_no_pin_covers() {
 #[test]
 fn a_pin_is_set_once_in_a_session() {
     let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
-    catalog.apply(&log.commands([Command::OpenSession, put(1)])).unwrap();
-    let first = catalog.apply(&log.commands([in_turn(1, 1, 1, pin(leaf(1)))])).unwrap();
-    let second = catalog.apply(&log.commands([unpin(leaf(1)).into(), in_turn(1, 1, 1, pin(leaf(1)))])).unwrap();
+    catalog.apply_one(&log.commands([Command::OpenSession, put(1)])).unwrap();
+    let first = catalog.apply_one(&log.commands([in_turn(1, 1, 1, pin(leaf(1)))])).unwrap();
+    let second = catalog.apply_one(&log.commands([unpin(leaf(1)).into(), in_turn(1, 1, 1, pin(leaf(1)))])).unwrap();
     assert_eq!(second.outcomes[1], first.outcomes[0]);
     assert_eq!(catalog.reader().bond(&name(1)).unwrap().value, None, "it isn't set again");
 }
@@ -310,10 +310,10 @@ pub(super) fn agrees_with_the_model(entries: &[Entry], limits: Limits) -> bool {
         catalog
     };
     let mut catalog = limited();
-    let applied: Result<Vec<_>, _> = entries.iter().map(|entry| catalog.apply(entry)).collect();
+    let applied: Result<Vec<_>, _> = entries.iter().map(|entry| catalog.apply_one(entry)).collect();
     let mut at_once = limited();
-    let (Ok(applied), Ok(_)) = (applied, at_once.apply_many(entries)) else { return false };
-    let outcomes: Vec<_> = applied.into_iter().map(|applied| applied.outcomes).collect();
+    let (Ok(applied), Ok(_)) = (applied, at_once.apply(entries, |_| None)) else { return false };
+    let outcomes: Vec<_> = applied.iter().map(settled).collect();
     if outcomes != model.outcomes {
         return false;
     }

@@ -14,11 +14,11 @@ fn a_flush_covers_what_was_applied_before_it_and_no_more() {
     let mut catalog = open(&table);
     let flusher = catalog.flusher();
     assert_eq!(flusher.flushed(), Position::ZERO);
-    catalog.apply(&log.commands([put(1)])).unwrap();
+    catalog.apply_one(&log.commands([put(1)])).unwrap();
     let first = catalog.state().position;
     assert_eq!(flusher.flushed(), Position::ZERO);
     assert_eq!(flusher.flush().unwrap(), first);
-    catalog.apply(&log.commands([put(2)])).unwrap();
+    catalog.apply_one(&log.commands([put(2)])).unwrap();
     assert_eq!(flusher.flushed(), first);
     table.cut_power(0);
     assert_eq!(open(&table).state().position, first);
@@ -28,7 +28,7 @@ fn a_flush_covers_what_was_applied_before_it_and_no_more() {
 fn what_an_opened_table_holds_is_durable() {
     let table = MemoryTable::new();
     let mut catalog = open(&table);
-    catalog.apply(&Log::new().commands([put(1)])).unwrap();
+    catalog.apply_one(&Log::new().commands([put(1)])).unwrap();
     catalog.flusher().flush().unwrap();
     drop(catalog);
     let catalog = open(&table);
@@ -39,29 +39,29 @@ fn what_an_opened_table_holds_is_durable() {
 fn a_failed_write_stops_the_catalog_for_good() {
     let (table, mut log) = (MemoryTable::new(), Log::new());
     let mut catalog = open(&table);
-    catalog.apply(&log.commands([put(1)])).unwrap();
+    catalog.apply_one(&log.commands([put(1)])).unwrap();
     let before = image(&catalog);
     table.inject(Fault::Write);
     let (second, third) = (log.commands([put(2)]), log.commands([put(3)]));
-    let refusal = catalog.apply_many(&[second.clone(), third]).unwrap_err();
+    let refusal = catalog.apply(&[second.clone(), third], |_| None).unwrap_err();
     let named = Position { term: Term(1), index: LogIndex(3) };
     assert!(matches!(refusal, ApplyError::Write { position, .. } if position == named), "{refusal}");
-    assert!(matches!(catalog.apply(&second), Err(ApplyError::Stopped)));
+    assert!(matches!(catalog.apply_one(&second), Err(ApplyError::Stopped)));
     assert_eq!(image(&catalog), before, "reads go on");
-    open(&table).apply(&second).unwrap();
+    open(&table).apply_one(&second).unwrap();
 }
 
 #[test]
 fn a_failed_flush_is_never_tried_again_and_stops_applying() {
     let (table, mut log) = (MemoryTable::new(), Log::new());
     let mut catalog = open(&table);
-    catalog.apply(&log.commands([put(1)])).unwrap();
+    catalog.apply_one(&log.commands([put(1)])).unwrap();
     table.inject(Fault::Flush);
     let flusher = catalog.flusher();
     assert!(matches!(flusher.flush(), Err(CatalogFlushError::Failed { .. })));
     assert!(matches!(flusher.clone().flush(), Err(CatalogFlushError::Stopped)));
     assert_eq!(flusher.flushed(), Position::ZERO);
-    assert!(matches!(catalog.apply(&log.blank()), Err(ApplyError::Stopped)));
+    assert!(matches!(catalog.apply_one(&log.blank()), Err(ApplyError::Stopped)));
 }
 
 #[test]
@@ -70,9 +70,9 @@ fn a_failed_read_applies_nothing_and_may_be_repeated() {
     let mut catalog = open(&table);
     let entry = log.commands([put(1)]);
     table.inject(Fault::Read);
-    assert!(matches!(catalog.apply(&entry), Err(ApplyError::Row { .. })));
+    assert!(matches!(catalog.apply_one(&entry), Err(ApplyError::Row { .. })));
     assert_eq!(catalog.state().position, Position::ZERO);
-    catalog.apply(&entry).unwrap();
+    catalog.apply_one(&entry).unwrap();
 }
 
 proptest! {
@@ -91,7 +91,7 @@ proptest! {
             let done = catalog.state().position.index.0 as usize;
             let until = (done + steps).min(entries.len());
             for entry in &entries[done..until] {
-                catalog.apply(entry).unwrap();
+                catalog.apply_one(entry).unwrap();
                 if table.unflushed() == flush_after {
                     catalog.flusher().flush().unwrap();
                 }

@@ -12,7 +12,7 @@ use super::gradual::{graph, leaf, link, node, pin_id, settle};
 use super::gradual_costs::Counted;
 use super::history::{GENESIS, GROUP, Log, name, open, put, vertex};
 use super::sharing::add_pin;
-use crate::{AnyRequest, Catalog, Command, GraphCommand, GraphOutcome, PinId, Vertex};
+use crate::{Catalog, Command, GraphCommand, GraphOutcome, PinId, Request, Vertex};
 
 /// The commands that store a DAG with the root 0.
 #[derive(Default)]
@@ -51,7 +51,7 @@ impl Upload {
 
 fn commit<T: Table>(catalog: &mut Catalog<T>, log: &mut Log, commands: &[Command]) {
     for batch in commands.chunks(512) {
-        catalog.apply(&log.commands(batch.to_vec())).unwrap();
+        catalog.apply_one(&log.commands(batch.to_vec())).unwrap();
     }
 }
 
@@ -128,9 +128,9 @@ fn reading_ahead_changes_no_byte_of_the_table() {
     commit(&mut catalog, &mut log, &every(&upload.links, 0));
     steps(&mut catalog, &mut log, &pins, 2);
     // One entry records links between two steps, of which the first has found them missing.
-    let step = || [AnyRequest::from(GraphCommand::AdvancePin { pin: pins[1] })];
-    let links = every(&upload.links, 1).into_iter().map(AnyRequest::from);
-    catalog.apply_any(&[log.any(step().into_iter().chain(links).chain(step()))], |_| None).unwrap();
+    let step = || [Request::from(GraphCommand::AdvancePin { pin: pins[1] })];
+    let links = every(&upload.links, 1).into_iter().map(Request::from);
+    catalog.apply(&[log.commands(step().into_iter().chain(links).chain(step()))], |_| None).unwrap();
     assert_eq!(steps(&mut catalog, &mut log, &pins, 6), [GraphOutcome::PinComplete; 2]);
     graph(&mut catalog, &mut log, GraphCommand::ReleasePin { pin: pins[0] });
     assert_eq!(steps(&mut catalog, &mut log, &pins[..1], 5), [GraphOutcome::PinAbsent]);

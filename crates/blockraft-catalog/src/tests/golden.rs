@@ -4,24 +4,26 @@ use blockraft_blocks::Codec;
 use blockraft_types::{ImportId, Incarnation, LogIndex, Membership, NodeId, Position, Term};
 
 use super::history::{GENESIS, Log, delete, image, in_turn, name, open, put, put_inline, vertex};
+use super::old_batches::with_version;
 use crate::callers::clients::Clients;
 use crate::callers::sessions::Sessions;
 use crate::commands::batch::{self, BatchLimits};
-use crate::commands::command::{Command, Request};
+use crate::commands::command::Command;
+use crate::commands::graph_command::Request;
 use crate::copies::snapshot::Manifest;
 use crate::graph::bond::CarriedBond;
 use crate::graph::links::Links;
 use crate::pins::pin::PinMode;
-use crate::storage::row::{Row, StateRecord};
+use crate::storage::record::DecodeRecordError;
+use crate::storage::row::{Row, Slot};
+use crate::storage::state_record::StateRecord;
 use blockraft_table::memory::MemoryTable;
 use blockraft_table::table::{KeyRange, Table};
 
 #[test]
-fn a_batch_of_version_1_is_read_and_written_as_ever() {
+fn a_batch_of_version_1_is_read_as_ever() {
     let commands = [put(1), put_inline(b"one"), Command::Noop, delete(1), put_inline(b"three")];
     let golden = include_str!("golden/batch.v1.hex");
-    let body = batch::encode(commands.clone(), BatchLimits::default()).unwrap();
-    assert_eq!(hex(&body), golden.trim_end());
     assert_eq!(batch::decode(&unhex(golden).into()).unwrap(), commands.map(Request::from));
 }
 
@@ -29,9 +31,7 @@ fn a_batch_of_version_1_is_read_and_written_as_ever() {
 fn a_batch_of_version_2_is_read_and_written_as_ever() {
     let requests = [Command::OpenSession.into(), in_turn(300, 7, 2, put_inline(b"one")), put(1).into()];
     let golden = include_str!("golden/batch.v2.hex");
-    let body = batch::encode(requests.clone(), BatchLimits::default()).unwrap();
-    assert_eq!(hex(&body), golden.trim_end());
-    assert_eq!(batch::decode(&unhex(golden).into()).unwrap(), requests);
+    check_batch(golden, &requests);
 }
 
 #[test]
@@ -51,22 +51,20 @@ fn a_batch_of_version_3_is_read_and_written_as_ever() {
         Command::Collect { multihash: name(1) }.into(),
     ];
     let golden = include_str!("golden/batch.v3.hex");
-    let body = batch::encode(requests.clone(), BatchLimits::default()).unwrap();
-    assert_eq!(hex(&body), golden.trim_end());
-    assert_eq!(batch::decode(&unhex(golden).into()).unwrap(), requests);
+    check_batch(golden, &requests);
 }
 
 #[test]
 fn a_table_with_graphs_and_imports_is_read_and_written_as_ever() {
     let table = MemoryTable::new();
-    let (mut catalog, mut log) = (open(&table), Log::new());
+    let (mut catalog, mut log) = (open(&table), Log::with_old_batches());
     let root = vertex(1, Codec::DAG_PB);
     let links = Links::new([vertex(2, Codec::RAW)]).unwrap();
     let link = Command::Link { parent: root, links };
     let pin = Command::Pin { root, mode: PinMode::Recursive };
-    catalog.apply(&log.commands([put(1), put(2), Command::OpenImport, link, pin])).unwrap();
+    catalog.apply_one(&log.commands([put(1), put(2), Command::OpenImport, link, pin])).unwrap();
     let golden: Vec<&str> = include_str!("golden/table-with-graphs.v3.hex").lines().collect();
-    assert_eq!(lines(&table), golden);
+    assert_eq!(lines(&table), with_newest_state(&golden));
     assert_eq!(image(&open(&table)), image(&catalog));
 
     let export = catalog.reader().export().map(|export| (export.rows(None, 9), export.clients())).unwrap();
@@ -82,35 +80,32 @@ fn a_table_with_graphs_and_imports_is_read_and_written_as_ever() {
     assert_eq!(carried, image(&catalog).bonds.into_values().collect::<Vec<_>>());
 }
 
-/// A release without pins and imports would delete pinned blocks.
 #[test]
-fn an_older_release_refuses_a_table_that_ever_had_a_pin_or_an_import() {
-    for command in [Command::OpenImport, Command::Pin { root: vertex(1, Codec::RAW), mode: PinMode::Direct }] {
-        let table = MemoryTable::new();
-        let (mut catalog, mut log) = (open(&table), Log::new());
-        let version = |table: &MemoryTable| table.view().get(&[0, 0, 0, 0, b's']).unwrap().unwrap()[0];
-        catalog.apply(&log.commands([put(1)])).unwrap();
-        assert_eq!(version(&table), 1);
-        catalog.apply(&log.commands([command])).unwrap();
-        assert_eq!(version(&table), 3);
-        let mut catalog = open(&table);
-        let import = ImportId { opened: LogIndex(2), number: 0 };
-        let unpin = Command::Unpin { root: vertex(1, Codec::RAW), mode: PinMode::Direct };
-        catalog.apply(&log.commands([Command::EndImport { import }, unpin])).unwrap();
-        assert_eq!(version(&table), 3, "entries that it can't read may stand in its log");
+fn state_records_of_all_versions_are_read_and_the_newest_is_written() {
+    let table = MemoryTable::new();
+    let mut catalog = open(&table);
+    catalog.apply_one(&Log::new().commands([put(1)])).unwrap();
+    let newest = table.view().get(&unhex(STATE_KEY)).unwrap().unwrap();
+    assert_eq!(newest[0], 6);
+    let expected = Ok(StateRecord { genesis: GENESIS, state: catalog.state(), slot: Slot::First });
+    for version in 2..=6 {
+        assert_eq!(StateRecord::decode(&with_version(version, &newest)), expected);
     }
+    assert_eq!(StateRecord::decode(&with_version(1, &newest[..newest.len() - 1])), expected, "version 1 has no slot");
+    let unknown = DecodeRecordError::Version { found: 7, supported: 6 };
+    assert_eq!(StateRecord::decode(&with_version(7, &newest)), Err(unknown));
 }
 
 #[test]
 fn a_table_with_sessions_is_read_and_written_as_ever() {
     let table = MemoryTable::new();
-    let (mut catalog, mut log) = (open(&table), Log::new());
+    let (mut catalog, mut log) = (open(&table), Log::with_old_batches());
     let second = in_turn(1, 2, 1, put(1));
-    catalog.apply(&log.commands([Command::OpenSession, Command::OpenSession, put(1)])).unwrap();
-    catalog.apply(&log.commands([in_turn(1, 1, 0, delete(1)), second, in_turn(1, 4, 1, delete(3))])).unwrap();
-    catalog.apply(&log.commands([in_turn(1, 5, 2, put(1))])).unwrap();
+    catalog.apply_one(&log.commands([Command::OpenSession, Command::OpenSession, put(1)])).unwrap();
+    catalog.apply_one(&log.commands([in_turn(1, 1, 0, delete(1)), second, in_turn(1, 4, 1, delete(3))])).unwrap();
+    catalog.apply_one(&log.commands([in_turn(1, 5, 2, put(1))])).unwrap();
     let golden: Vec<&str> = include_str!("golden/table-with-sessions.v1.hex").lines().collect();
-    assert_eq!(lines(&table), golden);
+    assert_eq!(lines(&table), with_newest_state(&golden));
     assert_eq!(open(&table).sessions(), catalog.sessions());
     let golden = include_str!("golden/sessions.v1.hex");
     assert_eq!(hex(&catalog.sessions().encode()), golden.trim_end());
@@ -120,11 +115,11 @@ fn a_table_with_sessions_is_read_and_written_as_ever() {
 #[test]
 fn a_table_of_version_1_is_read_and_written_as_ever() {
     let table = MemoryTable::new();
-    let (mut catalog, mut log) = (open(&table), Log::new());
+    let (mut catalog, mut log) = (open(&table), Log::with_old_batches());
     log.position.term = Term(300);
-    catalog.apply_many(&[log.commands([put(1), put(3)]), log.blank()]).unwrap();
+    catalog.apply(&[log.commands([put(1), put(3)]), log.blank()], |_| None).unwrap();
     let golden: Vec<&str> = include_str!("golden/table.v1.hex").lines().collect();
-    assert_eq!(lines(&table), golden);
+    assert_eq!(lines(&table), with_newest_state(&golden));
 
     let row = Row { length: 101, created: Position { term: Term(300), index: LogIndex(1) } };
     let records: Vec<Vec<u8>> = golden.iter().filter_map(|line| line.split_once(' ')).map(|(_, v)| unhex(v)).collect();
@@ -136,10 +131,10 @@ fn a_table_of_version_1_is_read_and_written_as_ever() {
 #[test]
 fn a_table_that_took_a_snapshot_is_read_and_written_as_ever() {
     let table = MemoryTable::new();
-    let (mut catalog, mut source, mut log) = (open(&table), open(&MemoryTable::new()), Log::new());
+    let (mut catalog, mut source, mut log) = (open(&table), open(&MemoryTable::new()), Log::with_old_batches());
     let first = log.commands([put(1), put(3)]);
-    catalog.apply(&first).unwrap();
-    source.apply_many(&[first, log.blank()]).unwrap();
+    catalog.apply_one(&first).unwrap();
+    source.apply(&[first, log.blank()], |_| None).unwrap();
     let state = source.state();
     let (position, chain) = (state.position, state.chain);
     let voter = (NodeId(4), Incarnation::from_bytes([4; 16]));
@@ -150,10 +145,29 @@ fn a_table_that_took_a_snapshot_is_read_and_written_as_ever() {
     importer.put(&rows, true).unwrap();
     importer.seal(&manifest).unwrap();
     let golden: Vec<&str> = include_str!("golden/table-with-snapshot.v2.hex").lines().collect();
-    assert_eq!(lines(&table), golden[..6]);
+    assert_eq!(lines(&table), with_newest_state(&golden[..6]));
     catalog.install(position, chain).unwrap();
     importer.clear().unwrap();
-    assert_eq!(lines(&table), golden[6..]);
+    assert_eq!(lines(&table), with_newest_state(&golden[6..]));
+}
+
+/// Checks that a golden batch with turns is read, and that today's batch differs from it only in the version.
+pub(super) fn check_batch(golden: &str, requests: &[Request]) {
+    let stored = unhex(golden);
+    let body = batch::encode(requests.iter().cloned(), BatchLimits::default()).unwrap();
+    assert_eq!(hex(&body), hex(&with_version(9, &stored)));
+    assert_eq!(batch::decode(&stored.into()).unwrap(), requests);
+}
+
+/// The lines of a golden table, with its state record read and written again.
+pub(super) fn with_newest_state(golden: &[&str]) -> Vec<String> {
+    let rewritten = |line: &&str| match line.split_once(' ') {
+        Some((STATE_KEY, record)) => {
+            format!("{STATE_KEY} {}", hex(&StateRecord::decode(&unhex(record)).unwrap().encode()))
+        }
+        _ => (*line).to_owned(),
+    };
+    golden.iter().map(rewritten).collect()
 }
 
 pub(super) fn lines(table: &MemoryTable) -> Vec<String> {
@@ -170,3 +184,5 @@ pub(super) fn unhex(text: &str) -> Vec<u8> {
     let digits: Vec<u8> = text.trim_end().bytes().collect();
     digits.chunks(2).map(|pair| u8::from_str_radix(str::from_utf8(pair).unwrap(), 16).unwrap()).collect()
 }
+
+pub(super) const STATE_KEY: &str = "0000000073";

@@ -6,17 +6,16 @@ use blockraft_types::{Entry, LogIndex, Sequence, SessionId, Turn};
 use super::history::{Log, delete, name, open, put, vertex};
 use crate::catalog::Catalog;
 use crate::commands::command::Command;
-use crate::commands::graph_command::{AnyCommand, AnyRequest, GraphCommand};
+use crate::commands::graph_command::{AnyCommand, GraphCommand, Request};
 use crate::graph::links::Links;
 use crate::graph::reach::{Lack, Missing};
 use crate::graph::vertex::Vertex;
 use crate::outcomes::graph_outcome::{AnyOutcome, GraphOutcome};
-use crate::outcomes::outcome::Outcome;
-use crate::pins::gradual::StepLimits;
+use crate::outcomes::outcome::{Outcome, Settled};
 use crate::pins::gradual_pin::PinPhase;
 use crate::pins::label::Label;
 use crate::pins::notes::Notes;
-use crate::pins::pin::PinMode;
+use crate::pins::pin::{PinMode, StepLimits};
 use crate::pins::pin_changes::CHANGES_MAX;
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_reader::{ListedPin, PinCursor};
@@ -44,12 +43,12 @@ pub(super) const fn pin_id(opened: u64, number: u32) -> PinId {
 }
 
 pub(super) fn carry_out<T: Table>(catalog: &mut Catalog<T>, entry: Entry) -> Vec<AnyOutcome> {
-    catalog.apply_any(&[entry], |_| None).unwrap().pop().unwrap().outcomes
+    catalog.apply(&[entry], |_| None).unwrap().pop().unwrap().outcomes
 }
 
 /// Applies one command for gradual pins.
-pub(super) fn graph<T: Table>(catalog: &mut Catalog<T>, log: &mut Log, command: impl Into<AnyRequest>) -> GraphOutcome {
-    match carry_out(catalog, log.any([command]))[..] {
+pub(super) fn graph<T: Table>(catalog: &mut Catalog<T>, log: &mut Log, command: impl Into<Request>) -> GraphOutcome {
+    match carry_out(catalog, log.commands([command]))[..] {
         [AnyOutcome::Graph(outcome)] => outcome,
         ref other => panic!("{other:?}"),
     }
@@ -57,7 +56,7 @@ pub(super) fn graph<T: Table>(catalog: &mut Catalog<T>, log: &mut Log, command: 
 
 /// Applies one other command.
 pub(super) fn basic<T: Table>(catalog: &mut Catalog<T>, log: &mut Log, command: Command) -> Outcome {
-    match carry_out(catalog, log.any([command]))[..] {
+    match carry_out(catalog, log.commands([command]))[..] {
         [AnyOutcome::Basic(settled)] => settled.outcome,
         ref other => panic!("{other:?}"),
     }
@@ -82,7 +81,7 @@ fn step_by_step() -> (Catalog<MemoryTable>, Log) {
 fn a_gradual_pin_holds_one_vertex_after_the_other_and_gives_them_back_in_the_same_way() {
     let (mut catalog, mut log) = step_by_step();
     let graph_of_four = [link(node(1), [node(2), leaf(3)]), link(node(2), [leaf(3), leaf(4)])];
-    catalog.apply(&log.commands((1..=5).map(put).chain(graph_of_four))).unwrap();
+    catalog.apply_one(&log.commands((1..=5).map(put).chain(graph_of_four))).unwrap();
     let pin = pin_id(2, 0);
     let opened = graph(&mut catalog, &mut log, open_pin(node(1), PinMode::Recursive, "a"));
     assert_eq!(opened, GraphOutcome::PinOpened { pin });
@@ -120,7 +119,7 @@ fn a_gradual_pin_holds_one_vertex_after_the_other_and_gives_them_back_in_the_sam
 #[test]
 fn a_direct_gradual_pin_holds_its_root_alone() {
     let (mut catalog, mut log) = step_by_step();
-    catalog.apply(&log.commands([put(1), put(2), link(node(1), [leaf(2)])])).unwrap();
+    catalog.apply_one(&log.commands([put(1), put(2), link(node(1), [leaf(2)])])).unwrap();
     graph(&mut catalog, &mut log, open_pin(node(1), PinMode::Direct, ""));
     let advance = GraphCommand::AdvancePin { pin: pin_id(2, 0) };
     assert_eq!(graph(&mut catalog, &mut log, advance), GraphOutcome::PinComplete);
@@ -133,7 +132,7 @@ fn a_direct_gradual_pin_holds_its_root_alone() {
 fn a_pin_holds_what_is_there_says_what_lacks_and_goes_on_when_that_arrives() {
     let (mut catalog, mut log) = step_by_step();
     let children: Vec<Vertex> = (2..=20).map(leaf).collect();
-    catalog.apply(&log.commands([put(1), put(2), put(20), link(node(1), children)])).unwrap();
+    catalog.apply_one(&log.commands([put(1), put(2), put(20), link(node(1), children)])).unwrap();
     let pin = pin_id(2, 0);
     graph(&mut catalog, &mut log, open_pin(node(1), PinMode::Recursive, ""));
     assert_eq!(settle(&mut catalog, &mut log, pin), Some(GraphOutcome::PinStuck { lacking: 17 }));
@@ -151,12 +150,12 @@ fn a_pin_holds_what_is_there_says_what_lacks_and_goes_on_when_that_arrives() {
     expected.sort();
     assert_eq!(lacking, expected);
 
-    catalog.apply(&log.commands((3..20).filter(|block| *block != 11).map(put))).unwrap();
+    catalog.apply_one(&log.commands((3..20).filter(|block| *block != 11).map(put))).unwrap();
     let still = catalog.reader().lacking(&pin, None, 100).unwrap().value.items;
     assert_eq!(still, [Missing { vertex: leaf(11), lack: Lack::Block }]);
     assert_eq!(settle(&mut catalog, &mut log, pin), Some(GraphOutcome::PinStuck { lacking: 1 }));
     assert_eq!(settle(&mut catalog, &mut log, pin), Some(GraphOutcome::PinStuck { lacking: 1 }), "each time");
-    catalog.apply(&log.commands([put(11)])).unwrap();
+    catalog.apply_one(&log.commands([put(11)])).unwrap();
     assert_eq!(settle(&mut catalog, &mut log, pin), Some(GraphOutcome::PinComplete));
 }
 
@@ -171,11 +170,11 @@ fn a_pin_waits_for_links_too() {
     };
     assert_eq!(settle(&mut catalog, &mut log, pin), Some(GraphOutcome::PinStuck { lacking: 1 }));
     assert_eq!(lack(&catalog), [Lack::Block]);
-    catalog.apply(&log.commands([put(1)])).unwrap();
+    catalog.apply_one(&log.commands([put(1)])).unwrap();
     assert_eq!(settle(&mut catalog, &mut log, pin), Some(GraphOutcome::PinStuck { lacking: 1 }));
     assert_eq!(lack(&catalog), [Lack::Links]);
     assert_eq!(basic(&mut catalog, &mut log, delete(1)), Outcome::Deleted, "a wanted block isn't held");
-    catalog.apply(&log.commands([put(1), link(node(1), [])])).unwrap();
+    catalog.apply_one(&log.commands([put(1), link(node(1), [])])).unwrap();
     assert_eq!(settle(&mut catalog, &mut log, pin), Some(GraphOutcome::PinComplete));
 }
 
@@ -185,9 +184,9 @@ fn the_missing_parts_are_listed_without_decoding_links() {
     let mut catalog = open(&table);
     graph(&mut catalog, &mut log, open_pin(node(1), PinMode::Recursive, ""));
     assert_eq!(settle(&mut catalog, &mut log, pin), Some(GraphOutcome::PinStuck { lacking: 1 }));
-    catalog.apply(&log.commands([put(1), link(vertex(1, Codec::DAG_CBOR), [])])).unwrap();
+    catalog.apply_one(&log.commands([put(1), link(vertex(1, Codec::DAG_CBOR), [])])).unwrap();
     assert_eq!(catalog.reader().lacking_next(&pin).unwrap().value, [Missing { vertex: node(1), lack: Lack::Links }]);
-    catalog.apply(&log.commands([link(node(1), [leaf(2)])])).unwrap();
+    catalog.apply_one(&log.commands([link(node(1), [leaf(2)])])).unwrap();
     // Any attempt to decode this record fails.
     let key = catalog.reader().export().unwrap().keys.links(&node(1));
     table.write(WriteBatch { changes: vec![Change::Set { key, value: vec![0xff] }] }).unwrap();
@@ -201,7 +200,7 @@ fn the_missing_parts_for_the_next_step_are_those_behind_the_last_one() {
     let (mut catalog, mut log) = step_by_step();
     let pin = pin_id(2, 0);
     let children = [node(2), node(3), node(4)];
-    catalog.apply(&log.commands((1..=4).map(put).chain([link(node(1), children)]))).unwrap();
+    catalog.apply_one(&log.commands((1..=4).map(put).chain([link(node(1), children)]))).unwrap();
     graph(&mut catalog, &mut log, open_pin(node(1), PinMode::Recursive, ""));
     let next = |catalog: &Catalog<MemoryTable>| catalog.reader().lacking_next(&pin).unwrap().value;
     assert_eq!(next(&catalog), [], "the root is ahead");
@@ -244,7 +243,7 @@ fn a_reader_learns_which_pins_changed_since_an_earlier_look() {
 #[test]
 fn a_pin_that_was_never_filled_is_released_too() {
     let (mut catalog, mut log) = step_by_step();
-    catalog.apply(&log.commands([put(1), put(2), link(node(1), (2..9).map(leaf))])).unwrap();
+    catalog.apply_one(&log.commands([put(1), put(2), link(node(1), (2..9).map(leaf))])).unwrap();
     for steps in 0..12 {
         let GraphOutcome::PinOpened { pin } = graph(&mut catalog, &mut log, open_pin(node(1), PinMode::Recursive, ""))
         else {
@@ -264,7 +263,7 @@ fn a_pin_that_was_never_filled_is_released_too() {
 #[test]
 fn a_pin_counts_a_block_once_however_many_codecs_lead_to_it() {
     let (mut catalog, mut log) = step_by_step();
-    catalog.apply(&log.commands([put(1), put(2), link(node(1), [node(2), leaf(2)]), link(node(2), [])])).unwrap();
+    catalog.apply_one(&log.commands([put(1), put(2), link(node(1), [node(2), leaf(2)]), link(node(2), [])])).unwrap();
     let pin = pin_id(2, 0);
     graph(&mut catalog, &mut log, open_pin(node(1), PinMode::Recursive, ""));
     settle(&mut catalog, &mut log, pin);
@@ -279,10 +278,10 @@ fn a_pin_counts_a_block_once_however_many_codecs_lead_to_it() {
 fn gradual_and_immediate_pins_hold_a_block_together_and_are_listed_together() {
     let (mut catalog, mut log) = step_by_step();
     let immediate = Command::Pin { root: node(1), mode: PinMode::Recursive };
-    catalog.apply(&log.commands([put(1), put(2), link(node(1), [leaf(2)]), immediate])).unwrap();
+    catalog.apply_one(&log.commands([put(1), put(2), link(node(1), [leaf(2)]), immediate])).unwrap();
     let (first, second, third) = (pin_id(2, 0), pin_id(2, 1), pin_id(2, 2));
     let opened = [(node(1), "a"), (node(1), "b"), (leaf(2), "")];
-    carry_out(&mut catalog, log.any(opened.map(|(root, name)| open_pin(root, PinMode::Recursive, name))));
+    carry_out(&mut catalog, log.commands(opened.map(|(root, name)| open_pin(root, PinMode::Recursive, name))));
     for pin in [first, second, third] {
         assert_eq!(settle(&mut catalog, &mut log, pin), Some(GraphOutcome::PinComplete));
     }
@@ -340,12 +339,12 @@ fn a_pin_is_opened_once_however_often_it_is_asked_for() {
 #[test]
 fn a_session_carries_a_command_for_gradual_pins_out_once() {
     let (mut catalog, mut log) = step_by_step();
-    catalog.apply(&log.commands([Command::OpenSession])).unwrap();
+    catalog.apply_one(&log.commands([Command::OpenSession])).unwrap();
     let in_turn = |sequence, opened| {
         let session = SessionId { opened: LogIndex(opened), number: 0 };
         let turn = Turn { session, sequence: Sequence(sequence), first_unanswered: Sequence(0) };
         let command = AnyCommand::Graph(open_pin(node(1), PinMode::Recursive, "a"));
-        AnyRequest { turn: Some(turn), command }
+        Request { turn: Some(turn), command }
     };
     let pin = pin_id(2, 0);
     assert_eq!(graph(&mut catalog, &mut log, in_turn(1, 1)), GraphOutcome::PinOpened { pin });
@@ -358,14 +357,12 @@ fn a_session_carries_a_command_for_gradual_pins_out_once() {
     assert_eq!(catalog.reader().pins(None, 9).unwrap().value.items, []);
 }
 
-/// Programs from before gradual pins go on, also with a log that has commands for them.
 #[test]
-fn the_released_functions_apply_an_entry_with_gradual_pins() {
+fn an_entry_may_mix_basic_commands_with_those_for_gradual_pins() {
     let (mut catalog, mut log) = step_by_step();
-    let entry = log.any([AnyRequest::from(put(1)), open_pin(leaf(1), PinMode::Direct, "").into(), put(1).into()]);
-    assert!(crate::commands::batch::decode(&entry.body).is_err());
-    let applied = catalog.apply(&entry).unwrap();
-    let expected = [Outcome::Created, Outcome::Nothing, Outcome::AlreadyPresent];
-    assert_eq!(super::history::outcomes(&applied), expected);
-    assert!(catalog.reader().gradual_pin(&pin_id(1, 1)).unwrap().value.is_some());
+    let entry = log.commands([Request::from(put(1)), open_pin(leaf(1), PinMode::Direct, "").into(), put(1).into()]);
+    let position = entry.head.position;
+    let basic = |outcome| AnyOutcome::Basic(Settled { outcome, position });
+    let opened = AnyOutcome::Graph(GraphOutcome::PinOpened { pin: pin_id(1, 1) });
+    assert_eq!(carry_out(&mut catalog, entry), [basic(Outcome::Created), opened, basic(Outcome::AlreadyPresent)]);
 }

@@ -10,8 +10,7 @@ use crate::catalog::Catalog;
 use crate::commands::command::Command;
 use crate::commands::graph_command::GraphCommand;
 use crate::outcomes::graph_outcome::GraphOutcome;
-use crate::pins::gradual::StepLimits;
-use crate::pins::pin::PinMode;
+use crate::pins::pin::{PinMode, StepLimits};
 use blockraft_table::memory::MemoryTable;
 use blockraft_table::table::{FlushError, KeyRange, Pair, ReadError, Table, View, WriteBatch, WriteError};
 use blockraft_test_inputs::sized;
@@ -90,10 +89,10 @@ pub(super) fn two_floors<T: Table>(catalog: &mut Catalog<T>, log: &mut Log, node
             [put(parent)].into_iter().chain(blocks).chain([links]).collect::<Vec<Command>>()
         });
         for chunk in commands.collect::<Vec<_>>().chunks(4_000) {
-            catalog.apply(&log.commands(chunk.to_vec())).unwrap();
+            catalog.apply_one(&log.commands(chunk.to_vec())).unwrap();
         }
     }
-    catalog.apply(&log.commands([put(0), link(node(0), (1..=nodes).map(node))])).unwrap();
+    catalog.apply_one(&log.commands([put(0), link(node(0), (1..=nodes).map(node))])).unwrap();
 }
 
 #[test]

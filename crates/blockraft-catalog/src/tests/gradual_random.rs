@@ -11,13 +11,12 @@ use super::history::{Log, delete, image, name, open, pin_records, put, vertex};
 use super::snapshot::take_over;
 use crate::catalog::Catalog;
 use crate::commands::command::Command;
-use crate::commands::graph_command::{AnyCommand, AnyRequest, GraphCommand};
+use crate::commands::graph_command::{AnyCommand, GraphCommand, Request};
 use crate::graph::vertex::Vertex;
 use crate::outcomes::graph_outcome::{AnyOutcome, GraphOutcome};
 use crate::outcomes::outcome::Outcome;
-use crate::pins::gradual::StepLimits;
 use crate::pins::gradual_pin::PinPhase;
-use crate::pins::pin::PinMode;
+use crate::pins::pin::{PinMode, StepLimits};
 use crate::pins::pin_id::PinId;
 use blockraft_table::memory::MemoryTable;
 
@@ -101,7 +100,7 @@ fn held(catalog: &Catalog<MemoryTable>, pin: PinId) -> BTreeSet<Vertex> {
     (0..BLOCKS).flat_map(holders).collect()
 }
 
-fn command([kind, first, second]: [u8; 3], pins: &[PinId]) -> AnyRequest {
+fn command([kind, first, second]: [u8; 3], pins: &[PinId]) -> Request {
     let block = |choice: u8| u64::from(choice) % BLOCKS;
     let some = |choice: u8| vertex(block(choice), CODECS[usize::from(choice / 8) % 3]);
     let mode = if second.is_multiple_of(5) { PinMode::Direct } else { PinMode::Recursive };
@@ -177,8 +176,8 @@ proptest! {
         let (mut behind, mut entries) = (limited(), Vec::new());
         for (number, choices) in choices.chunks(3).enumerate() {
             let pins: Vec<PinId> = model.pins.keys().copied().collect();
-            let requests: Vec<AnyRequest> = choices.iter().map(|choice| command(*choice, &pins)).collect();
-            let entry = log.any(requests.clone());
+            let requests: Vec<Request> = choices.iter().map(|choice| command(*choice, &pins)).collect();
+            let entry = log.commands(requests.clone());
             entries.push(entry.clone());
             for (request, outcome) in requests.iter().zip(carry_out(&mut catalog, entry)) {
                 model.note(&request.command, outcome);
@@ -192,11 +191,11 @@ proptest! {
             }
         }
         let mut at_once = limited();
-        at_once.apply_many(&entries).unwrap();
+        at_once.apply(&entries, |_| None).unwrap();
         assert_eq!(image(&at_once), image(&catalog));
         check_end(&mut catalog, &mut log, &model);
         for pin in model.pins.keys() {
-            carry_out(&mut catalog, log.any([GraphCommand::ReleasePin { pin: *pin }]));
+            carry_out(&mut catalog, log.commands([GraphCommand::ReleasePin { pin: *pin }]));
             let end = super::gradual::settle(&mut catalog, &mut log, *pin);
             assert!(matches!(end, Some(GraphOutcome::PinReleased | GraphOutcome::PinAbsent)), "{end:?}");
         }

@@ -14,7 +14,7 @@ use blockraft_table::memory::MemoryTable;
 
 fn pinned() -> (Catalog<MemoryTable>, Log) {
     let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
-    catalog.apply(&log.commands([put(1), put(2), link(node(1), [leaf(2), leaf(3)])])).unwrap();
+    catalog.apply_one(&log.commands([put(1), put(2), link(node(1), [leaf(2), leaf(3)])])).unwrap();
     graph(&mut catalog, &mut log, open_pin(node(1), PinMode::Recursive, "a"));
     settle(&mut catalog, &mut log, pin_id(2, 0));
     (catalog, log)
@@ -63,7 +63,7 @@ fn records_of_an_import_that_broke_off_are_in_no_later_one() {
     importer.put_pins(&pin_records(&source)[..3]).unwrap();
     importer.restart();
     let (mut other, mut log) = (open(&MemoryTable::new()), Log::new());
-    other.apply(&log.commands([put(2)])).unwrap();
+    other.apply_one(&log.commands([put(2)])).unwrap();
     take_over(&mut target, &other);
     assert_eq!(image(&target), image(&other));
     assert_eq!(pin_records(&target), []);
@@ -92,11 +92,11 @@ fn a_pin_goes_on_where_a_snapshot_was_taken() {
     let mut target = open(&table);
     let entries = [
         log.commands([put(3)]),
-        log.any([GraphCommand::AdvancePin { pin: pin_id(2, 0) }]),
-        log.any([GraphCommand::ReleasePin { pin: pin_id(2, 0) }]),
+        log.commands([GraphCommand::AdvancePin { pin: pin_id(2, 0) }]),
+        log.commands([GraphCommand::ReleasePin { pin: pin_id(2, 0) }]),
     ];
-    let applied = target.apply_any(&entries, |_| None).unwrap();
-    assert_eq!(applied, source.apply_any(&entries, |_| None).unwrap());
+    let applied = target.apply(&entries, |_| None).unwrap();
+    assert_eq!(applied, source.apply(&entries, |_| None).unwrap());
     assert_eq!(applied[1].outcomes, [crate::AnyOutcome::Graph(GraphOutcome::PinComplete)]);
     assert_eq!(image(&target), image(&source));
 }

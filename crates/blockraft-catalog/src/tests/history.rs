@@ -10,17 +10,19 @@ use blockraft_types::{
 use bytes::Bytes;
 use proptest::prelude::*;
 
+use super::old_batches;
 use crate::callers::clients::Clients;
 use crate::catalog::Catalog;
-use crate::commands::batch::{self, BatchBuilder, BatchLimits};
-use crate::commands::command::{Command, Request};
-use crate::commands::graph_command::AnyRequest;
+use crate::commands::batch::{self, BatchLimits};
+use crate::commands::command::Command;
+use crate::commands::graph_command::Request;
 use crate::copies::pin_records::PinRecord;
 use crate::graph::bond::CarriedBond;
 use crate::graph::links::Links;
 use crate::graph::vertex::Vertex;
-use crate::outcomes::applied::Applied;
-use crate::outcomes::outcome::Outcome;
+use crate::outcomes::applied::{Applied, ApplyError};
+use crate::outcomes::graph_outcome::AnyOutcome;
+use crate::outcomes::outcome::{Outcome, Settled};
 use crate::pins::pin::PinMode;
 use crate::storage::row::{CatalogState, Row};
 use blockraft_table::memory::MemoryTable;
@@ -33,11 +35,18 @@ pub(super) const GROUP: GroupId = GroupId(0);
 pub(super) struct Log {
     pub(super) position: Position,
     pub(super) chain: ChainDigest,
+    pub(super) encode: fn(&[Request]) -> Bytes,
 }
 
 impl Log {
     pub(super) fn new() -> Self {
-        Self { position: Position { term: Term(1), index: LogIndex::ZERO }, chain: GENESIS }
+        let encode = |requests: &[Request]| batch::encode(requests.iter().cloned(), BatchLimits::default()).unwrap();
+        Self { position: Position { term: Term(1), index: LogIndex::ZERO }, chain: GENESIS, encode }
+    }
+
+    /// A log as earlier releases stored it. The golden tables have the chain digests of such logs.
+    pub(super) fn with_old_batches() -> Self {
+        Self { encode: old_batches::encode, ..Self::new() }
     }
 
     pub(super) fn entry(&mut self, kind: EntryKind, body: Bytes) -> Entry {
@@ -49,19 +58,18 @@ impl Log {
     }
 
     pub(super) fn commands<R: Into<Request>>(&mut self, requests: impl IntoIterator<Item = R>) -> Entry {
-        let body = batch::encode(requests, BatchLimits::default()).unwrap();
-        self.entry(EntryKind::Command, body)
-    }
-
-    /// An entry with commands of all kinds.
-    pub(super) fn any<R: Into<AnyRequest>>(&mut self, requests: impl IntoIterator<Item = R>) -> Entry {
-        let mut builder = BatchBuilder::new(BatchLimits::default());
-        requests.into_iter().try_for_each(|request| builder.push_any(request)).unwrap();
-        self.entry(EntryKind::Command, builder.finish())
+        let requests: Vec<Request> = requests.into_iter().map(Into::into).collect();
+        self.entry(EntryKind::Command, (self.encode)(&requests))
     }
 
     pub(super) fn blank(&mut self) -> Entry {
         self.entry(EntryKind::Blank, Bytes::new())
+    }
+}
+
+impl<T: Table> Catalog<T> {
+    pub(super) fn apply_one(&mut self, entry: &Entry) -> Result<Applied, ApplyError> {
+        Ok(self.apply(core::slice::from_ref(entry), |_| None)?.remove(0))
     }
 }
 
@@ -91,7 +99,7 @@ pub(super) fn vertex(block: u64, codec: Codec) -> Vertex {
 pub(super) fn in_turn(opened: u64, sequence: u64, first_unanswered: u64, command: Command) -> Request {
     let session = SessionId { opened: LogIndex(opened), number: 0 };
     let turn = Turn { session, sequence: Sequence(sequence), first_unanswered: Sequence(first_unanswered) };
-    Request { turn: Some(turn), command }
+    Request { turn: Some(turn), command: command.into() }
 }
 
 /// The input of [`history`]: a vector of commands for each entry.
@@ -138,7 +146,7 @@ pub(super) fn history<C: Into<u16> + Copy>(choices: &[Vec<C>]) -> Vec<Entry> {
                 sequence: Sequence(u64::from(choice / 8)),
                 first_unanswered: Sequence(u64::from(choice.saturating_sub(100) / 8)),
             });
-            Request { turn, command }
+            Request { turn, command: command.into() }
         };
         let entry = log.commands((0..).zip(choices).map(request).collect::<Vec<_>>());
         sessions.extend(opens);
@@ -226,10 +234,19 @@ fn carried<T: Table>(catalog: &Catalog<T>, name: &Multihash) -> Option<CarriedBo
 }
 
 pub(super) fn apply_all(catalog: &mut Catalog<MemoryTable>, entries: &[Entry]) -> Vec<Applied> {
-    entries.iter().map(|entry| catalog.apply(entry).unwrap()).collect()
+    entries.iter().map(|entry| catalog.apply_one(entry).unwrap()).collect()
 }
 
 /// The outcomes of an entry's commands.
 pub(super) fn outcomes(applied: &Applied) -> Vec<Outcome> {
-    applied.outcomes.iter().map(|settled| settled.outcome).collect()
+    settled(applied).iter().map(|settled| settled.outcome).collect()
+}
+
+/// The outcomes of an entry that has only basic commands.
+pub(super) fn settled(applied: &Applied) -> Vec<Settled> {
+    let basic = |outcome: &AnyOutcome| match *outcome {
+        AnyOutcome::Basic(settled) => settled,
+        AnyOutcome::Graph(outcome) => panic!("{outcome:?}"),
+    };
+    applied.outcomes.iter().map(basic).collect()
 }

@@ -29,7 +29,7 @@ fn collect(block: u64) -> Command {
 /// The outcomes of the commands, with one entry per command.
 fn come_to(commands: impl IntoIterator<Item = Command>) -> Vec<Outcome> {
     let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
-    let apply = |command| outcomes(&catalog.apply(&log.commands([command])).unwrap());
+    let apply = |command| outcomes(&catalog.apply_one(&log.commands([command])).unwrap());
     commands.into_iter().flat_map(apply).collect()
 }
 
@@ -90,18 +90,18 @@ fn what_is_not_open_can_be_neither_kept_nor_ended() {
 fn so_many_imports_are_open_and_no_more() {
     let table = MemoryTable::new();
     let (mut catalog, mut log) = (open(&table), Log::new());
-    let applied = catalog.apply(&log.commands(vec![Command::OpenImport; IMPORTS_MAX + 1])).unwrap();
+    let applied = catalog.apply_one(&log.commands(vec![Command::OpenImport; IMPORTS_MAX + 1])).unwrap();
     let (opened, refused) = (vec![Outcome::ImportOpened; IMPORTS_MAX], vec![Outcome::ImportsFull]);
     assert_eq!(outcomes(&applied), [opened, refused].concat());
     assert_eq!(catalog.imports().len(), IMPORTS_MAX);
     assert_eq!(open(&table).imports(), catalog.imports(), "it can be opened so");
     assert_eq!(&catalog.reader().imports().unwrap().value, catalog.imports());
-    let applied = catalog.apply(&log.commands([end(FIRST), Command::OpenImport, Command::OpenImport])).unwrap();
+    let applied = catalog.apply_one(&log.commands([end(FIRST), Command::OpenImport, Command::OpenImport])).unwrap();
     assert_eq!(outcomes(&applied), [Outcome::ImportEnded, Outcome::ImportOpened, Outcome::ImportsFull]);
 
     let mut limited = open(&MemoryTable::new());
     limited.limit_imports(ImportLimits { imports_max: 1 });
-    let applied = limited.apply(&Log::new().commands([Command::OpenImport, Command::OpenImport])).unwrap();
+    let applied = limited.apply_one(&Log::new().commands([Command::OpenImport, Command::OpenImport])).unwrap();
     assert_eq!(outcomes(&applied), [Outcome::ImportOpened, Outcome::ImportsFull]);
 }
 
@@ -109,10 +109,10 @@ fn so_many_imports_are_open_and_no_more() {
 fn a_restart_remembers_when_an_import_was_kept() {
     let table = MemoryTable::new();
     let (mut catalog, mut log) = (open(&table), Log::new());
-    catalog.apply(&log.commands([Command::OpenImport])).unwrap();
-    catalog.apply(&log.commands([keep(FIRST)])).unwrap();
+    catalog.apply_one(&log.commands([Command::OpenImport])).unwrap();
+    catalog.apply_one(&log.commands([keep(FIRST)])).unwrap();
     let mut catalog = open(&table);
     assert_eq!(catalog.imports().iter().collect::<Vec<_>>(), [(FIRST, LogIndex(2))]);
-    let applied = catalog.apply(&log.commands([expire(FIRST, 1), put(1), collect(1)])).unwrap();
+    let applied = catalog.apply_one(&log.commands([expire(FIRST, 1), put(1), collect(1)])).unwrap();
     assert_eq!(outcomes(&applied), [Outcome::ImportKept, Outcome::Created, Outcome::HeldByImport]);
 }

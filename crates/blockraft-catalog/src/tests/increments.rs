@@ -29,7 +29,7 @@ impl Bench {
         let table = MemoryTable::new();
         let mut bench = Self { catalog: open(&table), table, log: Log::new() };
         for first in (0..blocks).step_by(100) {
-            bench.catalog.apply(&bench.log.commands((first..first + 100).map(put))).unwrap();
+            bench.catalog.apply_one(&bench.log.commands((first..first + 100).map(put))).unwrap();
         }
         let since = bench.change(ColdChange::Propose(Label::new("s3://b").unwrap())).unwrap();
         bench.change(ColdChange::Attach(since)).unwrap();
@@ -85,7 +85,7 @@ fn merged_layers_equal_the_dump_also_across_a_restart() {
     let mut layers = vec![bench.dump()];
     bench.add_layer(&mut layers);
     let commands = (2_000..2_040).map(put).chain([delete(7), link(node(1), (10..60).map(leaf))]);
-    bench.catalog.apply(&bench.log.commands(commands)).unwrap();
+    bench.catalog.apply_one(&bench.log.commands(commands)).unwrap();
     bench.add_layer(&mut layers);
     graph(&mut bench.catalog, &mut bench.log, open_pin(node(1), PinMode::Recursive, "a"));
     let pin = pin_id(bench.index().0, 0);
@@ -95,7 +95,7 @@ fn merged_layers_equal_the_dump_also_across_a_restart() {
     assert_eq!(bench.dump().last().unwrap().pins().unwrap().len(), 1);
     graph(&mut bench.catalog, &mut bench.log, GraphCommand::ReleasePin { pin });
     settle(&mut bench.catalog, &mut bench.log, pin);
-    bench.catalog.apply(&bench.log.commands([put(7), delete(1), delete(2_000)])).unwrap();
+    bench.catalog.apply_one(&bench.log.commands([put(7), delete(1), delete(2_000)])).unwrap();
     bench.add_layer(&mut layers);
 
     let mut importer = DumpImporter::new(open(&MemoryTable::new()).importer());
@@ -106,7 +106,7 @@ fn merged_layers_equal_the_dump_also_across_a_restart() {
 fn an_increment_costs_the_change() {
     let mut bench = Bench::new(15_000);
     let mut layers = vec![bench.dump()];
-    bench.catalog.apply(&bench.log.commands((20_000..20_100).map(put))).unwrap();
+    bench.catalog.apply_one(&bench.log.commands((20_000..20_100).map(put))).unwrap();
     bench.add_layer(&mut layers);
     let [dump, increment] = [0, 1].map(|layer| layers[layer].iter().map(|page| page.encode().len()).sum::<usize>());
     assert!(100 * increment <= dump, "{increment} of {dump}");
@@ -117,13 +117,13 @@ fn the_journal_begins_at_the_newest_checkpoint_or_snapshot() {
     let (mut bench, mut other) = (Bench::new(100), Bench::new(100));
     let knows = |bench: &Bench, since| bench.catalog.reader().knows_changes(since).unwrap();
     let start = bench.index();
-    bench.catalog.apply(&bench.log.commands([put(200)])).unwrap();
+    bench.catalog.apply_one(&bench.log.commands([put(200)])).unwrap();
     assert!(knows(&bench, start) && !knows(&bench, LogIndex(1)));
 
     install_from(&mut other.catalog, &bench.catalog);
     let (installed, entry) = (other.index(), bench.log.commands([put(201)]));
-    bench.catalog.apply(&entry).unwrap();
-    other.catalog.apply(&entry).unwrap();
+    bench.catalog.apply_one(&entry).unwrap();
+    other.catalog.apply_one(&entry).unwrap();
     assert!(knows(&other, installed) && !knows(&other, start));
     assert!(other.catalog.reader().export().unwrap().increment(start).last().unwrap().is_err());
     assert_eq!(image(&other.catalog), image(&bench.catalog));
@@ -137,7 +137,7 @@ fn the_journal_begins_at_the_newest_checkpoint_or_snapshot() {
 fn no_increment_begins_inside_a_batch() {
     let mut bench = Bench::new(0);
     let (start, entries) = (bench.index(), [put(1), delete(1)].map(|command| bench.log.commands([command])));
-    bench.catalog.apply_many(&entries).unwrap();
+    bench.catalog.apply(&entries, |_| None).unwrap();
     let knows = |since| bench.catalog.reader().knows_changes(since).unwrap();
     assert_eq!([start, start.next(), bench.index()].map(knows), [true, false, true]);
 }

@@ -20,7 +20,7 @@ struct Scene(Catalog<MemoryTable>, Log);
 impl Scene {
     fn new() -> Self {
         let mut scene = Self(open(&MemoryTable::new()), Log::new());
-        scene.0.apply(&scene.1.commands((1..=4).map(put))).unwrap();
+        scene.0.apply_one(&scene.1.commands((1..=4).map(put))).unwrap();
         scene.ask(RaiseVersion(ClusterVersion::Upkeep));
         scene
     }
@@ -109,7 +109,7 @@ fn a_report_ends_with_its_round_its_term_and_its_members() {
         |scene| {
             let members = Membership::default();
             let body = members.encode().into();
-            scene.0.apply(&scene.1.entry(EntryKind::Membership(members.into()), body)).unwrap();
+            scene.0.apply_one(&scene.1.entry(EntryKind::Membership(members.into()), body)).unwrap();
         },
     ];
     for end in ends {

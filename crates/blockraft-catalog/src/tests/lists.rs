@@ -14,17 +14,17 @@ use super::gradual_costs::Counted;
 use super::history::{GENESIS, GROUP, Log, open, put};
 use super::snapshot::{sound_digest, take_over};
 use crate::{
-    AnyCommand, AnyRequest, Author, Catalog, ClusterVersion, Command, GraphCommand, Label, ListedPin, NewPin, Notes,
-    Owner, OwnerChange, OwnerUpdate, PinMode, PinPlace, PinQuery, PinRoot, RequestCommand,
+    AnyCommand, Author, Catalog, ClusterVersion, Command, GraphCommand, Label, ListedPin, NewPin, Notes, Owner,
+    OwnerChange, OwnerUpdate, PinMode, PinPlace, PinQuery, PinRoot, Request, RequestCommand,
 };
 
 fn entry(log: &mut Log, commands: impl IntoIterator<Item = AnyCommand>) -> Entry {
-    log.any(commands.into_iter().map(|command| AnyRequest { turn: None, command }))
+    log.commands(commands.into_iter().map(|command| Request { turn: None, command }))
 }
 
 fn apply<T: Table>(catalog: &mut Catalog<T>, log: &mut Log, commands: impl IntoIterator<Item = AnyCommand>) {
     let entries: Vec<Entry> = commands.into_iter().map(|command| entry(log, [command])).collect();
-    catalog.apply_many(&entries).unwrap();
+    catalog.apply(&entries, |_| None).unwrap();
 }
 
 /// One name is the start of the other.
@@ -95,7 +95,7 @@ proptest! {
         }
         let [single, catalog] = [1, batch].map(|batch| {
             let mut catalog = open(&MemoryTable::new());
-            entries.chunks(batch).for_each(|entries| drop(catalog.apply_many(entries).unwrap()));
+            entries.chunks(batch).for_each(|entries| drop(catalog.apply(entries, |_| None).unwrap()));
             catalog
         });
         assert_eq!(sound_digest(&single), sound_digest(&catalog));

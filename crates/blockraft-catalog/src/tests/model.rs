@@ -10,7 +10,8 @@ use crate::callers::imports::ImportLimits;
 use crate::callers::session;
 use crate::callers::sessions::SessionLimits;
 use crate::commands::batch;
-use crate::commands::command::{Command, Request};
+use crate::commands::command::Command;
+use crate::commands::graph_command::{AnyCommand, Request};
 use crate::outcomes::outcome::{Outcome, Settled};
 use crate::pins::pin::PinLimits;
 use crate::storage::row::Row;
@@ -78,7 +79,7 @@ impl Model {
     }
 
     fn one(&mut self, position: Position, number: u32, request: Request, limits: Limits) -> Settled {
-        let Request { turn, command } = request;
+        let Request { turn, command: AnyCommand::Basic(command) } = request else { panic!("{request:?} has no model") };
         let refused = |outcome| Settled { outcome, position };
         let Some(turn) = turn else {
             let outcome = self.carry_out(position, number, command, limits);

@@ -13,7 +13,7 @@ use super::gradual::{leaf, link, node, open_pin, pin_id};
 use super::history::{GENESIS, Log, open, put};
 use crate::callers::clients::Clients;
 use crate::cold::{Merge, MergeStep, without_place};
-use crate::commands::batch::{self, BATCH_BYTES_MAX, BatchBuilder, BatchLimits, INLINE_BYTES_MAX};
+use crate::commands::batch::{self, BATCH_BYTES_MAX, BatchLimits, INLINE_BYTES_MAX};
 use crate::copies::dump::{Content, DumpImporter, DumpPage};
 use crate::copies::pin_records::{self, PinRecord};
 use crate::graph::bond::{Bond, CarriedBond};
@@ -28,18 +28,15 @@ use crate::references::reference::Target;
 use crate::references::settings_records::{Head, Stored};
 use crate::storage::keys::Kind;
 use crate::storage::record;
-use crate::storage::row::{Row, StateRecord};
+use crate::storage::row::Row;
+use crate::storage::state_record::StateRecord;
 
 #[test]
 fn mutated_batches_of_every_version_round_trip() {
     let limits =
         BatchLimits { inline_bytes_max: INLINE_BYTES_MAX, batch_bytes_max: BATCH_BYTES_MAX, ..BatchLimits::default() };
-    let encode = |requests: &Vec<_>| {
-        let mut builder = BatchBuilder::new(limits);
-        requests.iter().cloned().try_for_each(|request| builder.push_any(request)).unwrap();
-        builder.finish()
-    };
-    round_trips(&batches(), |bytes| batch::decode_any(&Bytes::copy_from_slice(bytes)), encode);
+    let encode = |requests: &Vec<_>| batch::encode(requests.iter().cloned(), limits).unwrap();
+    round_trips(&batches(), |bytes| batch::decode(&Bytes::copy_from_slice(bytes)), encode);
 }
 
 /// A command that fails to apply would stop every member, and again at each restart.
@@ -47,10 +44,10 @@ fn mutated_batches_of_every_version_round_trip() {
 fn mutated_batches_that_decode_can_be_applied() {
     check_parser(&batches(), |bytes| {
         let body = Bytes::copy_from_slice(bytes);
-        if batch::decode_any(&body).is_err() {
+        if batch::decode(&body).is_err() {
             return false;
         }
-        open(&MemoryTable::new()).apply(&Log::new().entry(EntryKind::Command, body)).unwrap();
+        open(&MemoryTable::new()).apply_one(&Log::new().entry(EntryKind::Command, body)).unwrap();
         true
     });
 }
@@ -150,7 +147,7 @@ fn mutated_increments_merge_into_a_dump_without_changes() {
 #[test]
 fn mutated_pin_cursors_round_trip_and_continue_a_search() {
     let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
-    catalog.apply(&log.any(["a", "b", "c"].map(|name| open_pin(node(1), PinMode::Recursive, name)))).unwrap();
+    catalog.apply_one(&log.commands(["a", "b", "c"].map(|name| open_pin(node(1), PinMode::Recursive, name)))).unwrap();
     let search = |after| catalog.reader().search_pins(None, &PinQuery::default(), after, 1).unwrap().value;
     let samples = [None, Some(PinPlace::UNSORTED)].map(|start| search(start).next.unwrap().to_string());
     check_parser(&samples, |bytes| {
@@ -195,8 +192,8 @@ fn records() -> Vec<PinRecord> {
 /// The state, rows and records of a catalog with links, a pin and a reference.
 fn dump() -> Vec<DumpPage> {
     let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
-    catalog.apply(&log.commands([put(1), put(2), link(node(1), [leaf(2)])])).unwrap();
-    catalog.apply(&log.entry(EntryKind::Command, unhex(include_str!("golden/batch.v4.hex")).into())).unwrap();
+    catalog.apply_one(&log.commands([put(1), put(2), link(node(1), [leaf(2)])])).unwrap();
+    catalog.apply_one(&log.entry(EntryKind::Command, unhex(include_str!("golden/batch.v4.hex")).into())).unwrap();
     catalog.reader().export().unwrap().dump().map(Result::unwrap).collect()
 }
 

@@ -10,11 +10,31 @@ use crate::outcomes::outcome::{DecodeOutcomesError, Outcome, Settled};
 const HERE: Position = Position { term: Term(3), index: LogIndex(7) };
 
 #[test]
-fn without_gradual_pins_outcomes_are_encoded_as_earlier_releases_read_them() {
-    let settled = Settled { outcome: Outcome::Deleted, position: HERE };
-    let bytes = AnyOutcome::encode_list(&[AnyOutcome::Basic(settled)], HERE);
-    assert_eq!(Settled::decode_list(&bytes, HERE), Ok(vec![settled]));
-    assert_eq!(AnyOutcome::decode_list(&bytes, HERE), Ok(vec![AnyOutcome::Basic(settled)]));
+fn lists_of_outcomes_come_back_and_nothing_else_passes_for_one() {
+    let settled = |number| AnyOutcome::Basic(Settled { outcome: Outcome::try_from(number).unwrap(), position: HERE });
+    let all: Vec<AnyOutcome> = (1..=25).map(settled).collect();
+    let bytes = AnyOutcome::encode_list(&all, HERE);
+    assert_eq!(bytes[0], 1);
+    assert_eq!(bytes[1..], (1..=25).collect::<Vec<u8>>());
+    assert_eq!(AnyOutcome::decode_list(&bytes, HERE).unwrap(), all);
+    assert_eq!(AnyOutcome::decode_list(&[], HERE), Err(DecodeOutcomesError::Empty));
+    assert_eq!(AnyOutcome::decode_list(&[4], HERE), Err(DecodeOutcomesError::Version { found: 4, supported: 3 }));
+    assert_eq!(AnyOutcome::decode_list(&[1, 26], HERE), Err(DecodeOutcomesError::Unknown { found: 26 }));
+    assert_eq!(AnyOutcome::decode_list(&[1, 0x81], HERE), Err(DecodeOutcomesError::Unknown { found: 0x81 }));
+    let longer = vec![1; COMMANDS_MAX + 2];
+    assert_eq!(AnyOutcome::decode_list(&longer, HERE), Err(DecodeOutcomesError::TooMany { found: COMMANDS_MAX + 1 }));
+}
+
+#[test]
+fn an_outcome_of_an_earlier_entry_travels_with_its_position() {
+    let earlier = Position { term: Term(2), index: LogIndex(258) };
+    let list = [HERE, earlier, HERE].map(|position| AnyOutcome::Basic(Settled { outcome: Outcome::Deleted, position }));
+    let bytes = AnyOutcome::encode_list(&list, HERE);
+    assert_eq!(&bytes[..], [2, 3, 0x83, 2, 0, 0, 0, 0, 0, 0, 0, 2, 1, 0, 0, 0, 0, 0, 0, 3]);
+    assert_eq!(AnyOutcome::decode_list(&bytes, HERE).unwrap(), list);
+    for cut in 3..19 {
+        assert_eq!(AnyOutcome::decode_list(&bytes[..cut], HERE), Err(DecodeOutcomesError::Short { outcomes: 1 }));
+    }
 }
 
 #[test]

@@ -6,6 +6,7 @@ use blockraft_types::{LogIndex, Sequence, SessionId, Turn};
 use super::golden::hex;
 use super::gradual::{basic, graph, leaf, link, node, pin_id, settle};
 use super::history::{Log, delete, name, open, pin_records, put};
+use super::old_batches::with_version;
 use super::snapshot::sound_digest;
 use crate::GraphOutcome::{
     Done, NotAllowed, OverQuota, OwnerAbsent, PinAbsent, PinComplete, PinIncomplete, PinReleasing,
@@ -17,10 +18,9 @@ use crate::RequestCommand::{
 use crate::owners::charges::{CHARGED_BLOCKS, Charges, PAYERS_MAX};
 use crate::storage::record::encode;
 use crate::{
-    AnyRequest, Author, Catalog, ClusterVersion, Command, GRANTS_MAX, GradualPin, GraphCommand, GraphOutcome,
-    ImportHolder, Label, Names, NewPin, Notes, ORDER_NOTE, Owner, OwnerChange, OwnerRecord, OwnerUpdate, PinId,
-    PinMode, PinModes, PinNames, PinPhase, PinRoot, PinSelection, ReferenceChange, RequestCommand, Target, Uploads,
-    Vertex,
+    Author, Catalog, ClusterVersion, Command, GRANTS_MAX, GradualPin, GraphCommand, GraphOutcome, ImportHolder, Label,
+    Names, NewPin, Notes, ORDER_NOTE, Owner, OwnerChange, OwnerRecord, OwnerUpdate, PinId, PinMode, PinModes, PinNames,
+    PinPhase, PinRoot, PinSelection, ReferenceChange, Request, RequestCommand, Target, Uploads, Vertex,
 };
 
 /// The owners `a` and `b`, and the root 1 with its leaves 2 and 3, which have 306 bytes in all.
@@ -35,9 +35,9 @@ impl Scene {
         let (table, mut log) = (MemoryTable::new(), Log::new());
         let mut catalog = open(&table);
         let first = [Command::OpenSession, put(1), put(2), put(3), link(node(1), [leaf(2), leaf(3)])];
-        catalog.apply(&log.commands(first)).unwrap();
+        catalog.apply_one(&log.commands(first)).unwrap();
         let mut scene = Self { table, catalog, log };
-        assert_eq!(scene.ask(quota("a", None)), NotAllowed, "older members may run");
+        assert_eq!(scene.ask(quota("a", None)), NotAllowed, "the cluster version is too low");
         scene.ask(RaiseVersion(ClusterVersion::Upkeep));
         assert_eq!(["a", "b"].map(|who| scene.ask(quota(who, None))), [Done; 2]);
         scene
@@ -47,7 +47,7 @@ impl Scene {
     pub(super) fn ask(&mut self, command: RequestCommand) -> GraphOutcome {
         let (session, sequence) = (SessionId { opened: LogIndex(1), number: 0 }, Sequence(self.log.position.index.0));
         let turn = Some(Turn { session, sequence, first_unanswered: sequence });
-        let request = AnyRequest { turn, command: command.into() };
+        let request = Request { turn, command: command.into() };
         let first = match graph(&mut self.catalog, &mut self.log, request.clone()) {
             GraphOutcome::PinOpened { pin } => GraphOutcome::PinExists { pin },
             other => other,
@@ -78,7 +78,7 @@ impl Scene {
     pub(super) fn put_announced(&mut self, block: u64) {
         let sequence = Sequence(self.log.position.index.0);
         let turn = Some(Turn { session: SESSION, sequence, first_unanswered: sequence });
-        self.catalog.apply(&self.log.any([AnyRequest { turn, command: put(block).into() }])).unwrap();
+        self.catalog.apply_one(&self.log.commands([Request { turn, command: put(block).into() }])).unwrap();
     }
 
     /// The bytes of garbage and of incomplete pin requests.
@@ -333,7 +333,7 @@ fn a_quota_bounds_the_pins_without_bytes() {
     let mut scene = Scene::new();
     scene.ask(quota("a", Some(2_048)));
     let order = |block| AddPin(request(leaf(block), "")).by(author("a"));
-    scene.catalog.apply(&scene.log.any((10..1_020).map(order).map(GraphCommand::Request))).unwrap();
+    scene.catalog.apply_one(&scene.log.commands((10..1_020).map(order).map(GraphCommand::Request))).unwrap();
     assert_eq!((scene.record("a").usage.pins, scene.ask(order(9))), (1_002, OverQuota));
     assert!(matches!(scene.ask(order(10)), GraphOutcome::PinExists { .. }));
 }
@@ -542,10 +542,10 @@ fn commands_and_records_of_owners_are_read_and_written_as_ever() {
     ];
     let commands = commands.map(|command| command.by(Author { expires: Some(10), ..author("a") }));
     let plain = [ReleasePin(old), RemoveOwnPins(all_of(leaf(2)))];
-    let entry = scene.log.any(commands.into_iter().chain(plain).map(GraphCommand::Request));
-    scene.catalog.apply(&entry).unwrap();
+    let entry = scene.log.commands(commands.into_iter().chain(plain).map(GraphCommand::Request));
+    scene.catalog.apply_one(&entry).unwrap();
     assert_eq!(scene.settle(pin_id(entry.head.position.index.0, 4)), OverQuota);
-    let mut lines = vec![hex(&entry.body), hex(&encode(&[Done, OwnerAbsent, OverQuota, NotAllowed]))];
+    let mut lines = vec![hex(&with_version(7, &entry.body)), hex(&encode(&[Done, OwnerAbsent, OverQuota, NotAllowed]))];
     for record in pin_records(&scene.catalog) {
         if let [b'p' | b'o', ..] | [b'x', b'a'..=b'z', ..] = *record.name {
             lines.push(format!("{} {}", hex(&record.name), hex(&record.value)));

@@ -27,7 +27,7 @@ fn a_reader_never_sees_half_an_entry() {
             for round in 0..500 {
                 // Odd entries make blocks 0 to 9 visible, even entries delete them.
                 let command = if round % 2 == 0 { put } else { delete };
-                catalog.apply(&log.commands((0..10).map(command))).unwrap();
+                catalog.apply_one(&log.commands((0..10).map(command))).unwrap();
             }
         });
         let names: Vec<Multihash> = (0..10).map(name).collect();
@@ -50,7 +50,7 @@ fn a_page_holds_at_most_the_limit_and_at_least_one_row() {
     let mut catalog = open(&MemoryTable::new());
     let mut log = Log::new();
     let blocks = LIST_LIMIT_MAX as u64 + 5;
-    catalog.apply(&log.commands((0..blocks).map(put))).unwrap();
+    catalog.apply_one(&log.commands((0..blocks).map(put))).unwrap();
     let reader = catalog.reader();
     for (limit, expected) in [(0, 1), (1, 1), (7, 7), (usize::MAX, LIST_LIMIT_MAX)] {
         let page = reader.list(None, limit).unwrap().value;
@@ -64,7 +64,7 @@ fn a_page_holds_at_most_the_limit_and_at_least_one_row() {
 #[test]
 fn a_page_that_ends_with_the_listing_says_so() {
     let mut catalog = open(&MemoryTable::new());
-    catalog.apply(&Log::new().commands((0..4).map(put))).unwrap();
+    catalog.apply_one(&Log::new().commands((0..4).map(put))).unwrap();
     let page = catalog.reader().list(None, 4).unwrap().value;
     assert_eq!((page.rows.len(), page.next), (4, None));
     assert_eq!(catalog.reader().list(Some(page.rows[3].0), 4).unwrap().value.rows.len(), 0);
@@ -74,7 +74,7 @@ fn a_page_that_ends_with_the_listing_says_so() {
 fn a_damaged_row_is_an_error_that_names_the_block_and_never_absence() {
     let table = MemoryTable::new();
     let mut catalog = open(&table);
-    catalog.apply(&Log::new().commands([put(1)])).unwrap();
+    catalog.apply_one(&Log::new().commands([put(1)])).unwrap();
     let key = [b"\0\0\0\0r", name(1).as_bytes()].concat();
     table.write(WriteBatch { changes: vec![Change::Set { key, value: vec![1, 0xff] }] }).unwrap();
     let refusal = catalog.reader().visible(&name(1)).unwrap_err();

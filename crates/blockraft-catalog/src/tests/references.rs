@@ -97,7 +97,7 @@ fn references_are_listed_by_the_start_of_their_names() {
 #[test]
 fn all_of_it_is_published_or_nothing() {
     let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
-    catalog.apply(&log.commands([Command::OpenImport])).unwrap();
+    catalog.apply_one(&log.commands([Command::OpenImport])).unwrap();
     let (import, pin) = (ImportId { opened: LogIndex(1), number: 0 }, pin_id(2, 0));
     graph(&mut catalog, &mut log, open_pin(leaf(1), PinMode::Recursive, ""));
     let publish = |expected, import, pin| {
@@ -107,7 +107,7 @@ fn all_of_it_is_published_or_nothing() {
     let keep = Command::KeepImport { import };
     let gone = ImportId { opened: LogIndex(9), number: 0 };
     assert_eq!(graph(&mut catalog, &mut log, publish(None, import, pin)), GraphOutcome::PinIncomplete);
-    catalog.apply(&log.commands([put(1)])).unwrap();
+    catalog.apply_one(&log.commands([put(1)])).unwrap();
     assert_eq!(settle(&mut catalog, &mut log, pin), Some(GraphOutcome::PinComplete));
     let refused = [
         (publish(None, import, pin_id(9, 0)), GraphOutcome::PinAbsent),

@@ -4,14 +4,14 @@ use blockraft_blocks::{Cid, Codec};
 use blockraft_table::memory::MemoryTable;
 use blockraft_types::{LogIndex, Sequence, SessionId, Turn};
 
-use super::golden::{hex, lines};
+use super::golden::{check_batch, hex, lines, with_newest_state};
 use super::gradual::{basic, graph, leaf, link, node, pin_id, settle};
 use super::history::{Log, delete, image, name, open, pin_records, put};
 use super::snapshot::take_over;
 use crate::RequestCommand::{AbandonPin, AddPin, ChangeReference, Enable, OpenImport, Publish, RemovePins, ReplacePin};
 use crate::{
-    AnyRequest, Catalog, Command, GraphOutcome, ImportHolder, Label, NewPin, Notes, Outcome, PinId, PinMode, PinModes,
-    PinNames, PinRoot, PinSelection, ReferenceChange, RequestCommand, Target,
+    Catalog, Command, GraphOutcome, ImportHolder, Label, NewPin, Notes, Outcome, PinId, PinMode, PinModes, PinNames,
+    PinRoot, PinSelection, ReferenceChange, Request, RequestCommand, Target,
 };
 
 /// A catalog with a session, the root 1, and its absent leaf 2.
@@ -23,15 +23,15 @@ struct Scene {
 
 impl Scene {
     fn new() -> Self {
-        let (table, mut log) = (MemoryTable::new(), Log::new());
+        let (table, mut log) = (MemoryTable::new(), Log::with_old_batches());
         let mut catalog = open(&table);
-        catalog.apply(&log.commands([Command::OpenSession, put(1), link(node(1), [leaf(2)])])).unwrap();
+        catalog.apply_one(&log.commands([Command::OpenSession, put(1), link(node(1), [leaf(2)])])).unwrap();
         Self { table, catalog, log }
     }
 
-    fn in_turn(&self, command: RequestCommand) -> AnyRequest {
+    fn in_turn(&self, command: RequestCommand) -> Request {
         let (session, sequence) = (SessionId { opened: LogIndex(1), number: 0 }, Sequence(self.log.position.index.0));
-        AnyRequest { turn: Some(Turn { session, sequence, first_unanswered: Sequence(0) }), command: command.into() }
+        Request { turn: Some(Turn { session, sequence, first_unanswered: Sequence(0) }), command: command.into() }
     }
 
     /// Applies a command twice in one turn. The repetition must change nothing, and tell the first outcome.
@@ -290,16 +290,16 @@ fn version_5_is_written_as_ever_and_survives_a_restart_and_a_snapshot() {
         ChangeReference(set_site()),
         Publish { import: ImportHolder::Client.import(LogIndex(9), 1, None), change: set_site() },
     ];
-    let batch = Log::new().any(commands.clone().map(crate::GraphCommand::Request)).body;
+    let golden: Vec<&str> = include_str!("golden/requests.v5.hex").lines().collect();
+    check_batch(golden[0], &commands.clone().map(|command| crate::GraphCommand::Request(command).into()));
     assert_eq!(commands.map(|command| scene.ask(command))[3], GraphOutcome::OtherNotes);
-    let written = [hex(&batch), lines(&scene.table).join("\n")].join("\n");
-    assert_eq!(written, include_str!("golden/requests.v5.hex").trim_end());
+    assert_eq!(lines(&scene.table), with_newest_state(&golden[1..]));
     assert_eq!(image(&open(&scene.table)), image(&scene.catalog));
 
     let mut target = open(&MemoryTable::new());
-    assert!(!target.reader().knows_requests().unwrap().value);
+    assert_eq!(target.reader().cluster_version().unwrap().value, crate::ClusterVersion::Initial);
     take_over(&mut target, &scene.catalog);
-    assert!(target.reader().knows_requests().unwrap().value);
+    assert_eq!(target.reader().cluster_version().unwrap().value, crate::ClusterVersion::Requests);
     assert_eq!(pin_records(&target), pin_records(&scene.catalog));
 }
 

@@ -10,7 +10,7 @@ use blockraft_table::memory::MemoryTable;
 #[test]
 fn both_kinds_of_pins_are_listed_once_whatever_the_length_of_a_page() {
     let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
-    catalog.apply(&log.commands((1..=6).map(put))).unwrap();
+    catalog.apply_one(&log.commands((1..=6).map(put))).unwrap();
     // Block 7 is absent: the pin waits for the block, and isn't listed.
     for block in [1, 2, 3, 7] {
         graph(&mut catalog, &mut log, open_pin(leaf(block), PinMode::Recursive, ""));

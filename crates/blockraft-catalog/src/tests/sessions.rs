@@ -6,11 +6,12 @@ use blockraft_types::session::UNANSWERED_MAX;
 use blockraft_types::{LogIndex, Position, Sequence, SessionId, Term};
 use proptest::prelude::*;
 
-use super::history::{Log, apply_all, delete, history, in_turn, name, open, outcomes, put};
+use super::history::{Log, apply_all, delete, history, in_turn, name, open, outcomes, put, settled};
 use super::model::{Limits, Model};
 use crate::callers::sessions::{OUTCOMES_MAX, SESSIONS_MAX, SessionLimits};
 use crate::catalog::Catalog;
-use crate::commands::command::{Command, Request};
+use crate::commands::command::Command;
+use crate::commands::graph_command::Request;
 use crate::outcomes::applied::Applied;
 use crate::outcomes::outcome::{Outcome, Settled};
 use blockraft_table::memory::MemoryTable;
@@ -22,13 +23,13 @@ fn at(index: u64) -> Position {
 /// A catalog and its log, in which entry 1 has opened a session.
 fn with_session(table: &MemoryTable) -> (Catalog<MemoryTable>, Log) {
     let (mut catalog, mut log) = (open(table), Log::new());
-    let applied = catalog.apply(&log.commands([Command::OpenSession])).unwrap();
-    assert_eq!(applied.outcomes, [Settled { outcome: Outcome::SessionOpened, position: at(1) }]);
+    let applied = catalog.apply_one(&log.commands([Command::OpenSession])).unwrap();
+    assert_eq!(settled(&applied), [Settled { outcome: Outcome::SessionOpened, position: at(1) }]);
     (catalog, log)
 }
 
 fn apply(catalog: &mut Catalog<MemoryTable>, log: &mut Log, request: Request) -> Applied {
-    catalog.apply(&log.commands([request])).unwrap()
+    catalog.apply_one(&log.commands([request])).unwrap()
 }
 
 /// Attempt 1 is delayed, attempt 2 succeeds, a delete succeeds, attempt 1 arrives: the block must stay deleted.
@@ -46,7 +47,7 @@ fn a_late_attempt_does_not_bring_back_what_was_deleted_since() {
     // The client knows the outcome by the time that another attempt arrives.
     apply(&mut catalog, &mut log, in_turn(1, 2, 2, delete(8)));
     let overtaken = apply(&mut catalog, &mut log, put());
-    assert_eq!(overtaken.outcomes, [Settled { outcome: Outcome::Overtaken, position: at(6) }]);
+    assert_eq!(settled(&overtaken), [Settled { outcome: Outcome::Overtaken, position: at(6) }]);
     assert_eq!(catalog.reader().visible(&name(7)).unwrap().value, None);
 }
 
@@ -63,7 +64,7 @@ fn what_was_given_up_before_it_was_carried_out_never_is() {
 fn a_repeated_command_of_the_same_entry_is_carried_out_once() {
     let (mut catalog, mut log) = with_session(&MemoryTable::new());
     let requests = [in_turn(1, 1, 0, put(1)), in_turn(1, 2, 0, delete(1)), in_turn(1, 1, 0, put(1))];
-    let applied = catalog.apply(&log.commands(requests)).unwrap();
+    let applied = catalog.apply_one(&log.commands(requests)).unwrap();
     assert_eq!(outcomes(&applied), [Outcome::Created, Outcome::Deleted, Outcome::Created]);
     assert_eq!(catalog.state().blocks, 0);
 }
@@ -74,16 +75,16 @@ fn what_was_carried_out_is_known_after_a_restart_and_a_power_cut() {
     let (mut catalog, mut log) = with_session(&table);
     let first = apply(&mut catalog, &mut log, in_turn(1, 1, 1, put(1)));
     let deleted = log.commands([delete(1)]);
-    catalog.apply(&deleted).unwrap();
+    catalog.apply_one(&deleted).unwrap();
     drop(catalog);
     let mut reopened = open(&table);
     let retry = log.commands([in_turn(1, 1, 1, put(1))]);
-    assert_eq!(reopened.apply(&retry).unwrap().outcomes, first.outcomes);
+    assert_eq!(reopened.apply_one(&retry).unwrap().outcomes, first.outcomes);
     table.cut_power(2);
     let mut cut = open(&table);
     assert_eq!(cut.state().position, at(2), "the power cut took the delete as well");
-    cut.apply(&deleted).unwrap();
-    assert_eq!(cut.apply(&retry).unwrap().outcomes, first.outcomes);
+    cut.apply_one(&deleted).unwrap();
+    assert_eq!(cut.apply_one(&retry).unwrap().outcomes, first.outcomes);
     assert_eq!(cut.state().blocks, 0);
 }
 
@@ -93,10 +94,10 @@ fn a_session_that_never_was_or_expired_is_refused_by_name() {
     catalog.limit_sessions(SessionLimits { sessions_max: 2, ..SessionLimits::FORMAT });
     let refused = apply(&mut catalog, &mut log, in_turn(9, 1, 1, put(1)));
     assert_eq!(outcomes(&refused), [Outcome::SessionExpired]);
-    catalog.apply(&log.commands([Command::OpenSession])).unwrap(); // entry 3
+    catalog.apply_one(&log.commands([Command::OpenSession])).unwrap(); // entry 3
     // Session 1 was opened first, and used last.
     assert_eq!(outcomes(&apply(&mut catalog, &mut log, in_turn(1, 1, 1, put(1)))), [Outcome::Created]);
-    catalog.apply(&log.commands([Command::OpenSession])).unwrap(); // entry 5
+    catalog.apply_one(&log.commands([Command::OpenSession])).unwrap(); // entry 5
     let refused = apply(&mut catalog, &mut log, in_turn(3, 1, 1, put(2)));
     assert_eq!((outcomes(&refused), refused.effects.len()), (vec![Outcome::SessionExpired], 0));
     assert_eq!(outcomes(&apply(&mut catalog, &mut log, in_turn(1, 2, 1, put(1)))), [Outcome::AlreadyPresent]);
@@ -106,11 +107,11 @@ fn a_session_that_never_was_or_expired_is_refused_by_name() {
 #[test]
 fn a_session_keeps_so_many_outcomes_and_refuses_more() {
     let (mut catalog, mut log) = with_session(&MemoryTable::new());
-    catalog.apply(&log.commands((1..=UNANSWERED_MAX).map(|number| in_turn(1, number, 1, delete(1))))).unwrap();
+    catalog.apply_one(&log.commands((1..=UNANSWERED_MAX).map(|number| in_turn(1, number, 1, delete(1))))).unwrap();
     let full = apply(&mut catalog, &mut log, in_turn(1, UNANSWERED_MAX + 1, 1, put(1)));
     assert_eq!((outcomes(&full), full.effects.len()), (vec![Outcome::SessionFull], 0));
     let known = apply(&mut catalog, &mut log, in_turn(1, UNANSWERED_MAX, 1, delete(1)));
-    assert_eq!(known.outcomes, [Settled { outcome: Outcome::Absent, position: at(2) }]);
+    assert_eq!(settled(&known), [Settled { outcome: Outcome::Absent, position: at(2) }]);
     let room = apply(&mut catalog, &mut log, in_turn(1, UNANSWERED_MAX + 1, 2, put(1)));
     assert_eq!(outcomes(&room), [Outcome::Created], "it wasn't carried out before");
 }
@@ -118,10 +119,10 @@ fn a_session_keeps_so_many_outcomes_and_refuses_more() {
 #[test]
 fn the_session_that_was_used_least_recently_gives_way_at_each_bound() {
     let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
-    catalog.apply(&log.commands(vec![Command::OpenSession; SESSIONS_MAX])).unwrap();
+    catalog.apply_one(&log.commands(vec![Command::OpenSession; SESSIONS_MAX])).unwrap();
     let session = |number| SessionId { opened: LogIndex(1), number };
     assert_eq!(catalog.sessions().iter().count(), SESSIONS_MAX);
-    catalog.apply(&log.commands([Command::OpenSession])).unwrap();
+    catalog.apply_one(&log.commands([Command::OpenSession])).unwrap();
     assert_eq!(catalog.sessions().iter().count(), SESSIONS_MAX);
     assert!(catalog.sessions().get(&session(0)).is_none() && catalog.sessions().get(&session(1)).is_some());
 
@@ -138,10 +139,10 @@ fn the_session_that_was_used_least_recently_gives_way_at_each_bound() {
         deletes.collect::<Vec<_>>()
     };
     for session in 1..=sessions {
-        catalog.apply(&log.commands(full(session, UNANSWERED_MAX))).unwrap();
+        catalog.apply_one(&log.commands(full(session, UNANSWERED_MAX))).unwrap();
     }
     assert!(catalog.sessions().get(&session(1)).is_some(), "at the bound");
-    catalog.apply(&log.commands(full(sessions + 1, 1))).unwrap();
+    catalog.apply_one(&log.commands(full(sessions + 1, 1))).unwrap();
     // The other sessions were used earlier, but had no outcomes to free.
     assert!(catalog.sessions().get(&session(1)).is_none() && catalog.sessions().get(&session(2)).is_some());
     let bytes = catalog.sessions().encode();
@@ -155,9 +156,9 @@ fn a_failed_entry_leaves_sessions_as_they_were() {
     let before = catalog.sessions().clone();
     let good = log.commands([in_turn(1, 1, 1, put(1))]);
     table.inject(blockraft_table::memory::Fault::Read);
-    assert!(catalog.apply(&good).is_err());
+    assert!(catalog.apply_one(&good).is_err());
     assert_eq!(catalog.sessions(), &before);
-    assert_eq!(outcomes(&catalog.apply(&good).unwrap()), [Outcome::Created]);
+    assert_eq!(outcomes(&catalog.apply_one(&good).unwrap()), [Outcome::Created]);
 }
 
 #[test]
@@ -165,7 +166,7 @@ fn a_turn_that_contradicts_itself_is_carried_out_once() {
     let (mut catalog, mut log) = with_session(&MemoryTable::new());
     for _ in 0..2 {
         let applied = apply(&mut catalog, &mut log, in_turn(1, 3, u64::MAX, put(1)));
-        assert_eq!(applied.outcomes, [Settled { outcome: Outcome::Created, position: at(2) }]);
+        assert_eq!(settled(&applied), [Settled { outcome: Outcome::Created, position: at(2) }]);
     }
     let last = apply(&mut catalog, &mut log, in_turn(1, u64::MAX, u64::MAX, put(2)));
     assert_eq!(outcomes(&last), [Outcome::Created]);
@@ -187,14 +188,14 @@ proptest! {
         let mut catalog = open(&MemoryTable::new());
         catalog.limit_sessions(limits);
         let applied = apply_all(&mut catalog, &entries);
-        let settled: Vec<_> = applied.into_iter().map(|applied| applied.outcomes).collect();
-        prop_assert_eq!(&settled, &model.outcomes);
+        let found: Vec<_> = applied.iter().map(settled).collect();
+        prop_assert_eq!(&found, &model.outcomes);
         let sessions: BTreeMap<_, _> = catalog.sessions().iter().map(|(id, session)| (*id, session.clone())).collect();
         prop_assert_eq!(sessions, model.sessions());
         // Applying all entries in one call gives the same result.
         let mut at_once = open(&MemoryTable::new());
         at_once.limit_sessions(limits);
-        at_once.apply_many(&entries).unwrap();
+        at_once.apply(&entries, |_| None).unwrap();
         prop_assert_eq!(at_once.sessions(), catalog.sessions());
     }
 
@@ -204,7 +205,7 @@ proptest! {
         mutations in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..4),
     ) {
         let mut catalog = open(&MemoryTable::new());
-        catalog.apply_many(&history(&choices)).unwrap();
+        catalog.apply(&history(&choices), |_| None).unwrap();
         let mut bytes = catalog.sessions().encode();
         for (place, byte) in mutations {
             let place = place.index(bytes.len());

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use blockraft_table::memory::MemoryTable;
 
-use super::golden::{hex, lines};
+use super::golden::{hex, lines, with_newest_state};
 use super::gradual::{basic, graph, leaf, link, node, open_pin, pin_id, settle};
 use super::gradual_costs::{Counted, two_floors};
 use super::history::{GENESIS, GROUP, Log, delete, image, name, open, put};
@@ -44,7 +44,7 @@ impl Scene {
     fn version(&mut self, number: u64) -> Vertex {
         let root = VERSIONS + 2 * number;
         let links = link(node(root), (1..=10).map(node).chain([leaf(root + 1)]));
-        self.catalog.apply(&self.log.commands([put(root), put(root + 1), links])).unwrap();
+        self.catalog.apply_one(&self.log.commands([put(root), put(root + 1), links])).unwrap();
         node(root)
     }
 
@@ -119,7 +119,7 @@ fn a_subgraph_is_measured_without_a_walk_of_the_pin_above() {
         let mut scene = Scene::with_tree(leaves);
         let (small, root) = (node(VERSIONS), node(VERSIONS + 1));
         let commands = [put(VERSIONS), put(VERSIONS + 1), link(small, [leaf(0)]), link(root, [small, node(0)])];
-        scene.catalog.apply(&scene.log.commands(commands)).unwrap();
+        scene.catalog.apply_one(&scene.log.commands(commands)).unwrap();
         scene.pin(add_pin(root, ""));
         scene.cost();
         let pin = scene.pin(add_pin(small, ""));
@@ -177,7 +177,7 @@ fn reading_a_marked_version_costs_the_same_with_more_unmarked_ones() {
 fn a_long_chain_is_walked_once() {
     let (mut scene, marked, end) = (Scene::with_tree(1), PublicBlocks::marked(), VERSIONS + 100);
     let chain = (VERSIONS..=end).flat_map(|at| [put(at), link(node(at), (at < end).then(|| node(at + 1)))]);
-    scene.catalog.apply(&scene.log.commands(chain)).unwrap();
+    scene.catalog.apply_one(&scene.log.commands(chain)).unwrap();
     let reader = scene.catalog.reader();
     let has = |block, reads_max| marked.contains(&reader, &name(block), reads_max).unwrap().value;
     for (pin_name, is_marked) in [("x", false), ("public/x", true)] {
@@ -204,17 +204,18 @@ fn each_step_is_bounded() {
 
 #[test]
 fn shared_holds_are_written_as_ever() {
-    let (table, mut log) = (MemoryTable::new(), Log::new());
+    let (table, mut log) = (MemoryTable::new(), Log::with_old_batches());
     let mut catalog = open(&table);
     let links = [link(node(1), [node(2), leaf(4)]), link(node(2), [leaf(3)])];
-    catalog.apply(&log.commands([1, 2, 3].map(put).into_iter().chain(links))).unwrap();
+    catalog.apply_one(&log.commands([1, 2, 3].map(put).into_iter().chain(links))).unwrap();
     let commands = ["a", "b", "c"].map(|name| add_pin(node(2), name)).into_iter().chain([add_pin(node(1), "")]);
     let steps = (0..4).map(|number| GraphCommand::AdvancePin { pin: pin_id(2, number) });
     let chores = [SetPinSize { pin: pin_id(2, 1), size: PinSize::new(2, 2, 205) }, ConvertPin(pin_id(2, 0))];
-    let entry = log.any(commands.chain(steps).chain(chores.map(GraphCommand::Request)));
-    catalog.apply(&entry).unwrap();
-    let written = [hex(&entry.body), lines(&table).join("\n")].join("\n");
-    assert_eq!(written, include_str!("golden/sharing.hex").trim_end());
+    let entry = log.commands(commands.chain(steps).chain(chores.map(GraphCommand::Request)));
+    catalog.apply_one(&entry).unwrap();
+    let golden: Vec<&str> = include_str!("golden/sharing.hex").lines().collect();
+    assert_eq!(hex(&entry.body), golden[0]);
+    assert_eq!(lines(&table), with_newest_state(&golden[1..]));
     assert_eq!(image(&open(&table)), image(&catalog));
 }
 

@@ -17,8 +17,8 @@ use crate::sharing::ancestry::Ancestry;
 use crate::sharing::measure::{Difference, Progress};
 use crate::sharing::view::SharesView;
 use crate::{
-    AnyRequest, Catalog, Command, GradualPin, GraphCommand, GraphOutcome, ListedPin, PinId, PinMode, PinPhase, PinSize,
-    PublicBlocks, StepLimits, Vertex,
+    Catalog, Command, GradualPin, GraphCommand, GraphOutcome, ListedPin, PinId, PinMode, PinPhase, PinSize,
+    PublicBlocks, Request, StepLimits, Vertex,
 };
 
 const BLOCKS: u64 = 10;
@@ -42,7 +42,7 @@ fn pins(catalog: &Catalog<MemoryTable>) -> BTreeMap<PinId, GradualPin> {
     listed.filter_map(|pin| if let ListedPin::Gradual { id, pin } = pin { Some((id, *pin)) } else { None }).collect()
 }
 
-fn requests([kind, first, second]: [u8; 3], shape: &[u32], catalog: &Catalog<MemoryTable>) -> Vec<AnyRequest> {
+fn requests([kind, first, second]: [u8; 3], shape: &[u32], catalog: &Catalog<MemoryTable>) -> Vec<Request> {
     let (block, pins) = (u64::from(first) % BLOCKS, pins(catalog));
     let (root, name) = (vertex(block / 2, Codec::DAG_PB), ["public/0", "1", "2", "3"][usize::from(second % 4)]);
     let command = match (kind % 32, pins.keys().nth(usize::from(first) % pins.len().max(1)).copied()) {
@@ -170,10 +170,10 @@ proptest! {
         };
         let (mut catalog, mut behind, mut log) = (limited(), limited(), Log::new());
         let mut entries = vec![log.commands((0..BLOCKS).flat_map(|block| store(block, &shape)))];
-        catalog.apply_many(&entries).unwrap();
+        catalog.apply(&entries, |_| None).unwrap();
         let public = [(PublicBlocks::marked(), "public/"), (PublicBlocks::pinned(), "")];
         for (number, choices) in choices.chunks(4).enumerate() {
-            let entry = log.any(choices.iter().flat_map(|choice| requests(*choice, &shape, &catalog)));
+            let entry = log.commands(choices.iter().flat_map(|choice| requests(*choice, &shape, &catalog)));
             entries.push(entry.clone());
             carry_out(&mut catalog, entry);
             check(&catalog);
@@ -184,12 +184,12 @@ proptest! {
             }
         }
         let mut at_once = limited();
-        at_once.apply_many(&entries).unwrap();
+        at_once.apply(&entries, |_| None).unwrap();
         assert_eq!(sound_digest(&at_once), sound_digest(&catalog));
         assert_eq!((image(&at_once), pin_records(&at_once)), (image(&catalog), pin_records(&catalog)));
         check_at_rest(&mut catalog, &mut log);
         for pin in pins(&catalog).into_keys() {
-            carry_out(&mut catalog, log.any([GraphCommand::ReleasePin { pin }]));
+            carry_out(&mut catalog, log.commands([GraphCommand::ReleasePin { pin }]));
             check_at_rest(&mut catalog, &mut log);
         }
         assert!(pin_records(&catalog).len() <= 1);

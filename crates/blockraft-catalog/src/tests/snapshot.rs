@@ -117,9 +117,9 @@ fn an_export_shows_one_moment_while_entries_are_applied() {
     let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
     let reader = catalog.reader();
     assert!(matches!(reader.export(), Err(RowError::NoState)));
-    catalog.apply(&log.commands([put(1), put(2)])).unwrap();
+    catalog.apply_one(&log.commands([put(1), put(2)])).unwrap();
     let export = reader.export().unwrap();
-    catalog.apply(&log.commands([delete(1), put(3)])).unwrap();
+    catalog.apply_one(&log.commands([delete(1), put(3)])).unwrap();
     let mut names: Vec<Multihash> = export.rows(None, 9).unwrap().rows.into_iter().map(|row| row.multihash).collect();
     names.sort();
     let mut expected = vec![name(1), name(2)];
@@ -134,16 +134,16 @@ fn a_crash_at_any_step_leaves_either_state_whole() {
     let link = |block| Command::Link { parent: vertex(block, Codec::DAG_PB), links: Links::new([leaf(3)]).unwrap() };
     let pin = |root| Command::Pin { root, mode: PinMode::Recursive };
     let first = log.commands([put(1), put(2), put(3), link(1), link(2), pin(vertex(1, Codec::DAG_PB))]);
-    source.apply(&first).unwrap();
+    source.apply_one(&first).unwrap();
     let pins = [pin(leaf(1)), link(4), pin(vertex(4, Codec::DAG_PB))];
-    source.apply_many(&[log.commands([delete(2), put(4), put(5)].into_iter().chain(pins)), log.blank()]).unwrap();
+    source.apply(&[log.commands([delete(2), put(4), put(5)].into_iter().chain(pins)), log.blank()], |_| None).unwrap();
     let (manifest, chunks) = exported(&source);
     let (mut before, mut after) = (0, 0);
     for step in 0..8 {
         for surviving in 0..8 {
             let table = MemoryTable::new();
             let mut target = open(&table);
-            target.apply(&first).unwrap();
+            target.apply_one(&first).unwrap();
             target.flusher().flush().unwrap();
             let old = image(&target);
             let mut importer = target.importer();
@@ -171,9 +171,9 @@ fn a_crash_at_any_step_leaves_either_state_whole() {
 #[test]
 fn what_an_import_left_goes_on_naming_its_blocks_until_another_one_replaces_it() {
     let (mut source, mut log) = (open(&MemoryTable::new()), Log::new());
-    source.apply(&log.commands([put(1), put(2), put(3)])).unwrap();
+    source.apply_one(&log.commands([put(1), put(2), put(3)])).unwrap();
     let (_, old) = exported(&source);
-    source.apply(&log.commands([delete(1), delete(2), delete(3), put(4)])).unwrap();
+    source.apply_one(&log.commands([delete(1), delete(2), delete(3), put(4)])).unwrap();
     let (manifest, new) = exported(&source);
     let names = [name(1), name(2), name(3), name(4)];
     let table = MemoryTable::new();
@@ -195,7 +195,7 @@ fn what_an_import_left_goes_on_naming_its_blocks_until_another_one_replaces_it()
 #[test]
 fn a_snapshot_that_is_not_whole_or_of_another_moment_is_never_installed() {
     let (mut source, mut log) = (open(&MemoryTable::new()), Log::new());
-    source.apply(&log.commands([put(1), put(2), put(3)])).unwrap();
+    source.apply_one(&log.commands([put(1), put(2), put(3)])).unwrap();
     let (manifest, chunks) = exported(&source);
     let mut target = open(&MemoryTable::new());
     let mut importer = target.importer();
@@ -217,7 +217,7 @@ fn a_snapshot_that_is_not_whole_or_of_another_moment_is_never_installed() {
 fn a_snapshot_never_takes_a_catalog_back_in_time() {
     let (mut source, mut log) = (open(&MemoryTable::new()), Log::new());
     let first = log.commands([put(1), put(2)]);
-    source.apply(&first).unwrap();
+    source.apply_one(&first).unwrap();
     let (manifest, chunks) = exported(&source);
     let next = log.commands([delete(1)]);
     for ahead in [vec![first.clone()], vec![first, next]] {
@@ -237,12 +237,12 @@ fn a_snapshot_never_takes_a_catalog_back_in_time() {
 fn what_a_snapshot_replaced_is_cleared_at_the_next_start_if_the_crash_came_before_that() {
     let (mut source, mut log) = (open(&MemoryTable::new()), Log::new());
     let first = log.commands([put(1), put(2)]);
-    source.apply(&first).unwrap();
-    source.apply(&log.commands([delete(1), put(3)])).unwrap();
+    source.apply_one(&first).unwrap();
+    source.apply_one(&log.commands([delete(1), put(3)])).unwrap();
     let (manifest, chunks) = exported(&source);
     let table = MemoryTable::new();
     let mut target = open(&table);
-    target.apply(&first).unwrap();
+    target.apply_one(&first).unwrap();
     let mut importer = target.importer();
     import(&mut importer, &chunks);
     importer.seal(&manifest).unwrap();
@@ -261,7 +261,7 @@ fn a_snapshot_carries_the_configuration() {
     let mut source = open(&table);
     assert_eq!(source.membership(), None);
     let change = log.entry(EntryKind::Membership(membership.clone().into()), Bytes::new());
-    source.apply(&change).unwrap();
+    source.apply_one(&change).unwrap();
     source.flusher().flush().unwrap();
     let expected = Some((LogIndex(1), membership));
     assert_eq!(open(&table).membership(), expected.as_ref(), "it is there after a restart");
@@ -279,7 +279,7 @@ fn a_snapshot_carries_the_configuration() {
 #[test]
 fn what_was_sealed_is_never_installed_once_another_import_has_begun() {
     let (mut source, mut log) = (open(&MemoryTable::new()), Log::new());
-    source.apply(&log.commands([put(1), put(2), put(3)])).unwrap();
+    source.apply_one(&log.commands([put(1), put(2), put(3)])).unwrap();
     let (manifest, chunks) = exported(&source);
     let mut target = open(&MemoryTable::new());
     let mut importer = target.importer();
@@ -294,7 +294,7 @@ fn what_was_sealed_is_never_installed_once_another_import_has_begun() {
 #[test]
 fn a_state_is_known_to_be_a_snapshot_until_something_is_applied_to_it() {
     let (mut source, mut log) = (open(&MemoryTable::new()), Log::new());
-    source.apply(&log.commands([put(1), put(2)])).unwrap();
+    source.apply_one(&log.commands([put(1), put(2)])).unwrap();
     let (manifest, chunks) = exported(&source);
     let table = MemoryTable::new();
     let mut target = open(&table);
@@ -303,7 +303,7 @@ fn a_state_is_known_to_be_a_snapshot_until_something_is_applied_to_it() {
     assert!(target.is_installed());
     let mut target = open(&table);
     assert!(target.is_installed(), "a restart remembers it");
-    target.apply(&log.commands([put(3)])).unwrap();
+    target.apply_one(&log.commands([put(3)])).unwrap();
     assert!(!target.is_installed() && !open(&table).is_installed());
 }
 
@@ -311,7 +311,7 @@ fn a_state_is_known_to_be_a_snapshot_until_something_is_applied_to_it() {
 #[test]
 fn a_snapshot_that_could_not_be_made_durable_stops_flushes() {
     let (mut source, mut log) = (open(&MemoryTable::new()), Log::new());
-    source.apply(&log.commands([put(1), put(2)])).unwrap();
+    source.apply_one(&log.commands([put(1), put(2)])).unwrap();
     let (manifest, chunks) = exported(&source);
     let table = MemoryTable::new();
     let target = open(&table);
@@ -325,7 +325,7 @@ fn a_snapshot_that_could_not_be_made_durable_stops_flushes() {
 #[test]
 fn sessions_of_an_import_that_broke_off_are_in_no_later_one() {
     let (mut source, mut log) = (open(&MemoryTable::new()), Log::new());
-    source.apply(&log.commands([Command::OpenSession, put(1)])).unwrap();
+    source.apply_one(&log.commands([Command::OpenSession, put(1)])).unwrap();
     let mut target = open(&MemoryTable::new());
     let (_, chunks) = exported(&source);
     let mut importer = target.importer();
@@ -335,7 +335,7 @@ fn sessions_of_an_import_that_broke_off_are_in_no_later_one() {
     importer.restart();
 
     let mut other = open(&MemoryTable::new());
-    other.apply(&Log::new().commands([put(2)])).unwrap();
+    other.apply_one(&Log::new().commands([put(2)])).unwrap();
     take_over(&mut target, &other);
     assert_eq!(image(&target), image(&other));
 }
@@ -347,7 +347,9 @@ fn what_is_pinned_and_imported_is_held_by_whoever_took_a_snapshot() {
     let link = Command::Link { parent: root, links: Links::new([vertex(2, Codec::RAW)]).unwrap() };
     let pin = |mode| Command::Pin { root, mode };
     let both = [pin(PinMode::Recursive), pin(PinMode::Direct)];
-    source.apply(&log.commands([put(1), put(2), put(3), link, Command::OpenImport].into_iter().chain(both))).unwrap();
+    source
+        .apply_one(&log.commands([put(1), put(2), put(3), link, Command::OpenImport].into_iter().chain(both)))
+        .unwrap();
     let table = MemoryTable::new();
     let mut target = open(&table);
     take_over(&mut target, &source);
@@ -376,8 +378,8 @@ fn what_is_pinned_and_imported_is_held_by_whoever_took_a_snapshot() {
         Outcome::Collected,
     ];
     let entry = log.commands(commands);
-    assert_eq!(outcomes(&target.apply(&entry).unwrap()), expected);
-    source.apply(&entry).unwrap();
+    assert_eq!(outcomes(&target.apply_one(&entry).unwrap()), expected);
+    source.apply_one(&entry).unwrap();
     assert_eq!(image(&target), image(&source));
 }
 
@@ -387,7 +389,7 @@ fn bonds_of_an_import_that_broke_off_are_in_no_later_one() {
     let root = vertex(1, Codec::DAG_PB);
     let pin = Command::Pin { root, mode: PinMode::Recursive };
     let link = Command::Link { parent: root, links: Links::default() };
-    source.apply(&log.commands([put(1), link, pin, Command::OpenImport])).unwrap();
+    source.apply_one(&log.commands([put(1), link, pin, Command::OpenImport])).unwrap();
     let mut target = open(&MemoryTable::new());
     let (_, chunks) = exported(&source);
     let mut importer = target.importer();
@@ -396,7 +398,7 @@ fn bonds_of_an_import_that_broke_off_are_in_no_later_one() {
     importer.restart();
 
     let mut other = open(&MemoryTable::new());
-    other.apply(&Log::new().commands([put(1)])).unwrap();
+    other.apply_one(&Log::new().commands([put(1)])).unwrap();
     take_over(&mut target, &other);
     assert_eq!(image(&target), image(&other));
 }
@@ -408,9 +410,9 @@ fn a_page_ends_early_where_bonds_are_large_and_a_large_one_goes_alone() {
         parent: vertex(block, codec),
         links: Links::new((0..LINKS_MAX as u64).map(|link| vertex(link, codec))).unwrap(),
     };
-    source.apply(&log.commands((0..30).map(put))).unwrap();
+    source.apply_one(&log.commands((0..30).map(put))).unwrap();
     for codec in [Codec::DAG_PB, Codec::DAG_CBOR] {
-        source.apply_many(&[log.commands([many(1, codec)]), log.commands([many(2, codec)])]).unwrap();
+        source.apply(&[log.commands([many(1, codec)]), log.commands([many(2, codec)])], |_| None).unwrap();
     }
     let reader = source.reader();
     let export = reader.export().unwrap();
@@ -438,7 +440,7 @@ fn bytes_that_are_no_bond_and_no_tables_of_clients_are_refused() {
     let (mut source, mut log) = (open(&MemoryTable::new()), Log::new());
     let root = vertex(1, Codec::DAG_PB);
     let link = Command::Link { parent: root, links: Links::new([vertex(2, Codec::RAW)]).unwrap() };
-    source.apply(&log.commands([put(1), link, Command::OpenImport, Command::OpenSession])).unwrap();
+    source.apply_one(&log.commands([put(1), link, Command::OpenImport, Command::OpenSession])).unwrap();
     let (_, mut chunks) = exported(&source);
     let clients = source.reader().export().unwrap().clients().unwrap().encode();
     let bond = chunks[0][0].bond.clone();

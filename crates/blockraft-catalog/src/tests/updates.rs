@@ -2,13 +2,14 @@
 
 use super::gradual::{node, pin_id};
 use super::history::Log;
+use super::old_batches::with_version;
 use super::owners::{Scene, quota, request};
 use crate::GraphOutcome::{Done, NotAllowed, OtherNotes, OverQuota, OwnerAbsent, PinAbsent, PinExists};
 use crate::RequestCommand::{AddPin, RaiseVersion, UpdatePin};
-use crate::batch::decode_any;
+use crate::batch::decode;
 use crate::{
-    AnyRequest, Author, ClusterVersion, GradualPin, Label, NewPin, Notes, ORDER_NOTE, Owner, PinId, PinMode, PinRoot,
-    PinUpdate, RequestCommand,
+    Author, ClusterVersion, GradualPin, Label, NewPin, Notes, ORDER_NOTE, Owner, PinId, PinMode, PinRoot, PinUpdate,
+    Request, RequestCommand,
 };
 
 fn notes(keys: &[&str]) -> Notes {
@@ -41,7 +42,7 @@ fn an_owner_renews_only_its_own_pin_and_needs_no_quota() {
     scene.ask(quota("a", Some(1)));
     let update = PinUpdate { expires: Some(Some(50)), meta: Some(notes(&["new"])), ..select("a", "x") };
     let renewal = |id| UpdatePin(Box::new(PinUpdate { id: Some(id), ..update.clone() }));
-    assert_eq!(scene.by("a", renewal(id)), NotAllowed, "older members may run");
+    assert_eq!(scene.by("a", renewal(id)), NotAllowed, "the cluster version is too low");
     scene.ask(RaiseVersion(ClusterVersion::Hosting));
     let before = scene.record("a");
     assert_eq!([scene.by("b", renewal(id)), scene.by("a", transfer("a", "x", "b"))], [NotAllowed; 2]);
@@ -69,12 +70,13 @@ fn a_transfer_moves_the_usage_or_changes_nothing() {
 }
 
 #[test]
-fn updates_have_golden_bytes_and_need_version_8_like_full_metadata_in_an_order() {
+fn updates_have_golden_bytes() {
     let encoded = |command: RequestCommand| {
-        let request = AnyRequest { turn: None, command: command.into() };
-        let body = Log::new().any([request.clone()]).body;
-        assert_eq!(decode_any(&body).unwrap(), [request]);
-        body
+        let request = Request { turn: None, command: command.into() };
+        let body = Log::new().commands([request.clone()]).body;
+        let stored = with_version(8, &body);
+        assert_eq!(decode(&stored).unwrap(), [request]);
+        stored
     };
     let (id, expires, meta, new_owner) = (Some(pin_id(3, 4)), Some(Some(5)), Some(notes(&["k"])), Some(None));
     let update = UpdatePin(Box::new(PinUpdate { id, expires, meta, new_owner, ..select("a", "x") }));
@@ -83,9 +85,8 @@ fn updates_have_golden_bytes_and_need_version_8_like_full_metadata_in_an_order()
     assert_eq!(encoded(update.clone()), [&[8, 1, 0, 13, 7, 23][..], &fields].concat());
     assert_eq!(encoded(update.by(Author::new(None, 9))), [&[8, 1, 0, 13, 7, 15, 0, 9, 0, 12][..], &fields].concat());
 
-    let keys = [ORDER_NOTE, "1", "2", "3", "4", "5", "6", "7", "8"];
-    for (keys, versions) in [(&keys[..8], [5, 7]), (&keys[1..], [5, 7]), (&keys[..], [8, 8])] {
-        let add = AddPin(NewPin { notes: notes(keys), ..request(node(1), "x") });
-        assert_eq!([add.clone(), add.by(Author::new(None, 9))].map(|add| encoded(add)[0]), versions);
-    }
+    // The note of a pin request doesn't count towards the limit of notes.
+    let full =
+        AddPin(NewPin { notes: notes(&[ORDER_NOTE, "1", "2", "3", "4", "5", "6", "7", "8"]), ..request(node(1), "x") });
+    assert_eq!(encoded(full)[..6], [8, 1, 0, 13, 7, 8]);
 }

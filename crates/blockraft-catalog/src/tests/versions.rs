@@ -6,21 +6,20 @@ use blockraft_table::memory::MemoryTable;
 use super::golden::hex;
 use super::gradual::{basic, carry_out, graph, leaf, link, node, pin_id};
 use super::history::{Log, image, name, open, pin_records, put, vertex};
+use super::old_batches::with_version;
 use super::snapshot::take_over;
 use crate::ClusterVersion::{Hosting, Initial, Requests, Upkeep};
 use crate::RequestCommand::{AddPin, CommitFolders, Enable, FinishReplacement, RaiseVersion};
 use crate::pins::totals::TotalsRecord;
 use crate::record::DecodeRecordError;
-use crate::{
-    AnyCommand, AnyOutcome, AnyRequest, FoldersCommit, Label, NewPin, Notes, Outcome, PinMode, PinRoot, Target,
-};
+use crate::{AnyCommand, AnyOutcome, FoldersCommit, Label, NewPin, Notes, Outcome, PinMode, PinRoot, Request, Target};
 
-fn alone(command: impl Into<AnyCommand>) -> AnyRequest {
-    AnyRequest { turn: None, command: command.into() }
+fn alone(command: impl Into<AnyCommand>) -> Request {
+    Request { turn: None, command: command.into() }
 }
 
 #[test]
-fn the_version_only_rises_and_travels_in_a_record_that_earlier_releases_refuse() {
+fn the_version_only_rises_and_travels_in_the_record_of_the_totals() {
     let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
     assert_eq!(catalog.reader().cluster_version().unwrap().value, Initial);
     let steps =
@@ -31,18 +30,18 @@ fn the_version_only_rises_and_travels_in_a_record_that_earlier_releases_refuse()
         take_over(&mut copy, &catalog);
         assert_eq!(copy.reader().cluster_version().unwrap().value, version);
     }
-    assert_eq!(log.any([alone(RaiseVersion(Upkeep))]).body[..], [7, 1, 0, 13, 7, 12, 2]);
+    assert_eq!(log.commands([alone(RaiseVersion(Upkeep))]).body[..], [9, 1, 0, 13, 7, 12, 2]);
     let mut record = pin_records(&catalog)[0].value.to_vec();
     assert_eq!(record, [7, 0, 0, 0, 0, 0, 0, 0, 0]);
 
-    assert_eq!(log.any([alone(RaiseVersion(Hosting))]).body[..], [8, 1, 0, 13, 7, 12, 3]);
+    assert_eq!(log.commands([alone(RaiseVersion(Hosting))]).body[..], [9, 1, 0, 13, 7, 12, 3]);
     let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
-    carry_out(&mut catalog, log.any([Hosting, Upkeep].map(|version| alone(RaiseVersion(version)))));
+    carry_out(&mut catalog, log.commands([Hosting, Upkeep].map(|version| alone(RaiseVersion(version)))));
     let mut copy = open(&MemoryTable::new());
     take_over(&mut copy, &catalog);
     assert_eq!(copy.reader().cluster_version().unwrap().value, Hosting);
     assert_eq!(pin_records(&catalog)[0].value[..], [8, 0, 0, 0, 0, 0, 0, 0, 0]);
-    let raise = log.any([alone(RaiseVersion(crate::ClusterVersion::Denylists))]);
+    let raise = log.commands([alone(RaiseVersion(crate::ClusterVersion::Denylists))]);
     assert_eq!(raise.body[..], [9, 1, 0, 13, 7, 12, 4]);
     carry_out(&mut catalog, raise);
     assert_eq!(catalog.reader().cluster_version().unwrap().value, crate::ClusterVersion::Denylists);
@@ -58,9 +57,9 @@ fn commands_and_records_of_version_7_are_read_and_written_as_ever() {
     let commit = FoldersCommit::new(None, Target(Cid::v1(Codec::DAG_PB, name(1))), vec![(node(1), vec![leaf(2)])]);
     let finish = FinishReplacement { old: pin_id(2, 1), new: pin_id(300, 7) };
     let commands = [RaiseVersion(Upkeep), AddPin(named.clone()), AddPin(named), CommitFolders(commit.into()), finish];
-    catalog.apply(&log.commands([put(1), put(2)])).unwrap();
-    let entry = log.any(commands.map(alone));
-    let mut lines = vec![hex(&entry.body)];
+    catalog.apply_one(&log.commands([put(1), put(2)])).unwrap();
+    let entry = log.commands(commands.map(alone));
+    let mut lines = vec![hex(&with_version(7, &entry.body))];
     carry_out(&mut catalog, entry);
     lines.extend(pin_records(&catalog).iter().map(|record| format!("{} {}", hex(&record.name), hex(&record.value))));
     assert_eq!(lines.join("\n"), include_str!("golden/upkeep.v7.hex").trim_end());
@@ -71,9 +70,11 @@ fn codecs_without_links_take_no_place_from_the_raise_on() {
     let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
     let marked = |codec: Codec| Codec(codec.0 | 1 << 63);
     let plain = [Codec::JSON, Codec::CBOR, marked(Codec::RAW), marked(Codec::CBOR)];
-    catalog.apply(&log.commands([put(1)].into_iter().chain(plain.map(|codec| link(vertex(1, codec), []))))).unwrap();
+    catalog
+        .apply_one(&log.commands([put(1)].into_iter().chain(plain.map(|codec| link(vertex(1, codec), [])))))
+        .unwrap();
     assert_eq!(basic(&mut catalog, &mut log, link(node(1), [])), Outcome::TooManyCodecs);
-    let outcomes = carry_out(&mut catalog, log.any([alone(RaiseVersion(Upkeep)), alone(link(node(1), []))]));
+    let outcomes = carry_out(&mut catalog, log.commands([alone(RaiseVersion(Upkeep)), alone(link(node(1), []))]));
     assert!(matches!(outcomes[1], AnyOutcome::Basic(settled) if settled.outcome == Outcome::Linked));
 
     for codec in [Codec::DAG_CBOR, Codec::DAG_JSON, marked(Codec::JSON)] {

@@ -1,4 +1,4 @@
-//! Blocks with more links than earlier releases record.
+//! Blocks with more links than [`Links::new`] takes.
 
 use blockraft_blocks::{Codec, HashCode, Multihash};
 use blockraft_table::memory::MemoryTable;
@@ -8,9 +8,9 @@ use super::gradual::{basic, graph, leaf, node, settle};
 use super::history::{Log, delete, image, open, put};
 use super::sharing::add_pin;
 use super::snapshot::take_over;
-use crate::commands::batch::{BATCH_BYTES_MAX, BatchBuilder, BatchLimits, DecodeBatchError, decode_any};
+use crate::commands::batch::{BATCH_BYTES_MAX, BatchBuilder, BatchLimits, decode};
 use crate::graph::links::{LINKS_MAX, WIDE_LINKS_BYTES_MAX};
-use crate::{AnyRequest, Command, GraphCommand, GraphOutcome, Links, LinksError, Outcome, Vertex};
+use crate::{Command, GraphCommand, GraphOutcome, Links, LinksError, Outcome, Request, Vertex};
 
 /// Links of 36 bytes each.
 fn links(count: usize) -> impl Iterator<Item = Vertex> {
@@ -18,21 +18,11 @@ fn links(count: usize) -> impl Iterator<Item = Vertex> {
         .map(|number| Vertex { multihash: Multihash::of(HashCode::Sha2_256, &number.to_le_bytes()), codec: Codec::RAW })
 }
 
-fn batch_of(count: usize) -> (AnyRequest, Bytes) {
-    let request = AnyRequest::from(Command::Link { parent: node(0), links: Links::wide(links(count)).unwrap() });
+fn batch_of(count: usize) -> (Request, Bytes) {
+    let request = Request::from(Command::Link { parent: node(0), links: Links::wide(links(count)).unwrap() });
     let mut builder = BatchBuilder::new(BatchLimits::default());
-    builder.push_any(request.clone()).unwrap();
+    builder.push(request.clone()).unwrap();
     (request, builder.finish())
-}
-
-#[test]
-fn only_wide_links_need_the_newest_version_of_batches() {
-    assert_eq!(batch_of(LINKS_MAX).1[0], 3);
-    let (request, body) = batch_of(LINKS_MAX + 1);
-    assert_eq!((body[0], decode_any(&body)), (5, Ok(vec![request])));
-    // All releases agree on what an older batch may hold.
-    let older = Bytes::from([&[4], &body[1..]].concat());
-    assert_eq!(decode_any(&older), Err(DecodeBatchError::Links { number: 0, source: LinksError::TooMany }));
 }
 
 #[test]
@@ -41,7 +31,7 @@ fn the_widest_links_fit_in_a_batch() {
     // The shortest link to such a block in dag-pb has 38 bytes.
     assert!((4 << 20) / 38 <= most);
     let (request, body) = batch_of(most);
-    assert!(body.len() <= BATCH_BYTES_MAX && decode_any(&body) == Ok(vec![request]));
+    assert!(body.len() <= BATCH_BYTES_MAX && decode(&body) == Ok(vec![request]));
     assert_eq!(Links::wide(links(most + 1)), Err(LinksError::TooWide));
 }
 
@@ -50,7 +40,7 @@ fn a_pin_of_a_wide_block_comes_with_a_snapshot_and_is_released() {
     let (mut source, mut log) = (open(&MemoryTable::new()), Log::new());
     let last = LINKS_MAX as u64 + 1;
     for blocks in (0..=last).collect::<Vec<_>>().chunks(4_000) {
-        source.apply(&log.commands(blocks.iter().copied().map(put))).unwrap();
+        source.apply_one(&log.commands(blocks.iter().copied().map(put))).unwrap();
     }
     let link = Command::Link { parent: node(0), links: Links::wide((1..=last).map(leaf)).unwrap() };
     assert_eq!(basic(&mut source, &mut log, link), Outcome::Linked);

@@ -5,9 +5,9 @@ use std::thread;
 
 use blockraft_blocks::HashCode;
 use blockraft_catalog::batch::{self, BatchLimits};
-use blockraft_catalog::table::{FlushError, KeyRange, Pair, ReadError, View, WriteBatch, WriteError};
 use blockraft_catalog::{Catalog, Command, MemoryTable};
 use blockraft_driver::state_machine::StateMachine;
+use blockraft_table::table::{FlushError, KeyRange, Pair, ReadError, View, WriteBatch, WriteError};
 use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, LogIndex, Position, Term};
 
 use super::*;

@@ -3,10 +3,9 @@ use std::sync::Arc;
 use blockraft_blocks::Cid;
 use blockraft_blocks::{Codec, HashCode};
 use blockraft_catalog::batch::BatchBuilder;
-use blockraft_catalog::table::Table;
 use blockraft_catalog::{
-    AnyRequest, BatchLimits, Catalog, Command, GraphCommand, Label, MemoryTable, Notes, PinId, PinMode, Reference,
-    ReferenceChange, SnapshotImporter, Target, Vertex,
+    BatchLimits, Catalog, Command, GraphCommand, Label, MemoryTable, Notes, PinId, PinMode, Reference, ReferenceChange,
+    Request, SnapshotImporter, Table, Target, Vertex,
 };
 use blockraft_exchange::{Input, Sealed};
 use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, Membership, Position, Term};
@@ -14,6 +13,7 @@ use blockraft_wire::snapshot::encode_rows;
 
 use super::*;
 use crate::marker_row::needs_no_payload;
+use crate::payload::BlockPayload;
 use crate::snapshot::{Job, manifest_of, perform, received_chunk, sent_row};
 
 const GENESIS: ChainDigest = ChainDigest::from_bytes([7; 16]);
@@ -22,15 +22,15 @@ fn open() -> Catalog<Arc<dyn Table>> {
     Catalog::open(Arc::new(MemoryTable::new()) as Arc<dyn Table>, GroupId(0), GENESIS).unwrap()
 }
 
-fn apply(catalog: &mut Catalog<Arc<dyn Table>>, requests: impl IntoIterator<Item = AnyRequest>) {
+fn apply(catalog: &mut Catalog<Arc<dyn Table>>, requests: impl IntoIterator<Item = Request>) {
     let mut batch = BatchBuilder::new(BatchLimits::default());
-    requests.into_iter().for_each(|request| batch.push_any(request).unwrap());
+    requests.into_iter().for_each(|request| batch.push(request).unwrap());
     let body = batch.finish();
     let state = catalog.state();
     let position = Position { term: Term(1), index: state.position.index.next() };
     let digest = BodyDigest::of(&body);
     let head = EntryHead::chained(state.chain, position, EntryKind::Command, body.len() as u32, digest);
-    catalog.apply_any(&[Entry { head, body }], |_| None).unwrap();
+    catalog.apply(&[Entry { head, body }], |_| None).unwrap();
 }
 
 fn leaf(number: u32) -> Vertex {
@@ -64,11 +64,10 @@ fn carry(
     source: &Catalog<Arc<dyn Table>>,
     importer: &mut SnapshotImporter<Arc<dyn Table>>,
     rows_max: usize,
-    version: ClusterVersion,
 ) -> (Vec<(usize, usize)>, Sealed) {
     let reader = source.reader();
     let export = reader.export().unwrap();
-    let mut chunks = ExportReader::for_version(&export, version).unwrap();
+    let mut chunks = ExportReader::new(&export).unwrap();
     let (mut after, mut sizes) = (None, Vec::new());
     loop {
         let chunk = chunks.chunk(after, rows_max, u64::MAX).unwrap().unwrap();
@@ -79,17 +78,17 @@ fn carry(
         // The data plane drops any other chunk.
         assert!(after.iter().chain(rows.iter().map(|row| &row.multihash)).is_sorted_by(|name, next| name < next));
         assert!(chunk.rest == Rest::Nothing || !rows.is_empty());
-        assert!(version < ClusterVersion::Upkeep || chunk.clients.len() < 2 * RECORD_BYTES_MAX);
+        assert!(chunk.clients.len() < 2 * RECORD_BYTES_MAX);
         sizes.push((rows.len(), ChunkExtras::decode(&chunk.clients).unwrap().records.len()));
         after = chunk.rows.last().map(|row| row.named.name).or(after);
         let rest = chunk.rest;
-        perform(importer, Job::Import(received)).unwrap();
+        perform::<BlockPayload>(importer, Job::Import(received)).unwrap();
         if rest == Rest::Nothing {
             break;
         }
     }
     let genesis = Membership::default();
-    match perform(importer, Job::Seal(manifest_of(export.manifest(), &genesis))).unwrap() {
+    match perform::<BlockPayload>(importer, Job::Seal(manifest_of(export.manifest(), &genesis))).unwrap() {
         Some(Input::ImportSealed { outcome }) => (sizes, outcome),
         other => panic!("{other:?}"),
     }
@@ -99,7 +98,7 @@ fn carry(
 fn records_of_pins_share_the_chunks_of_rows_and_arrive_whole() {
     let source = filled(20, 5);
     let mut target = open();
-    let (sizes, sealed) = carry(&source, &mut target.importer(), 6, ClusterVersion::Upkeep);
+    let (sizes, sealed) = carry(&source, &mut target.importer(), 6);
     // A pin has three records when it is complete, a reference has one, and so have the totals.
     assert_eq!((sizes, sealed), (vec![(6, 20), (6, 20), (6, 20), (2, 6)], Sealed::Whole));
     let state = source.state();
@@ -109,14 +108,13 @@ fn records_of_pins_share_the_chunks_of_rows_and_arrive_whole() {
     let references = target.references("", None, 100).unwrap();
     assert_eq!(references.value.references.len(), 5);
     assert_eq!(source.references("", None, 100).unwrap(), references);
-    assert!(target.knows_gradual_pins().unwrap());
 }
 
 #[test]
 fn references_without_any_block_come_with_the_only_chunk() {
     let source = filled(0, 3);
     let mut target = open();
-    assert_eq!(carry(&source, &mut target.importer(), 6, ClusterVersion::Upkeep), (vec![(0, 4)], Sealed::Whole));
+    assert_eq!(carry(&source, &mut target.importer(), 6), (vec![(0, 4)], Sealed::Whole));
     target.install(source.state().position, source.state().chain).unwrap();
     let name = Label::new("1").unwrap();
     let found: Option<Reference> = target.reader().reference(&name).unwrap().value;
@@ -124,7 +122,7 @@ fn references_without_any_block_come_with_the_only_chunk() {
 }
 
 #[test]
-fn many_records_over_few_blocks_come_in_bounded_chunks_once_all_members_read_markers() {
+fn many_records_over_few_blocks_come_in_bounded_chunks() {
     for blocks in 0..3 {
         let mut source = filled(blocks, 0);
         let reference = |number: u32| {
@@ -133,17 +131,15 @@ fn many_records_over_few_blocks_come_in_bounded_chunks_once_all_members_read_mar
             GraphCommand::MoveReference(ReferenceChange { name, expected: None, target }).into()
         };
         (0..50).for_each(|batch| apply(&mut source, (batch * 100..(batch + 1) * 100).map(reference)));
-        for version in [ClusterVersion::Requests, ClusterVersion::Upkeep] {
-            let mut target = open();
-            let (sizes, sealed) = carry(&source, &mut target.importer(), 6, version);
-            assert_eq!(sealed, Sealed::Whole);
-            let markers = sizes.iter().map(|(rows, _)| rows).sum::<usize>() - blocks as usize;
-            assert_eq!(0 < markers, version == ClusterVersion::Upkeep, "{sizes:?}");
-            target.install(source.state().position, source.state().chain).unwrap();
-            let readers = [source.reader(), target.reader()];
-            let [sent, installed] = readers.each_ref().map(|rows| rows.export().unwrap().digest(&|| true).unwrap());
-            assert_eq!(sent, installed);
-        }
+        let mut target = open();
+        let (sizes, sealed) = carry(&source, &mut target.importer(), 6);
+        assert_eq!(sealed, Sealed::Whole);
+        let markers = sizes.iter().map(|(rows, _)| rows).sum::<usize>() - blocks as usize;
+        assert!(markers > 0, "{sizes:?}");
+        target.install(source.state().position, source.state().chain).unwrap();
+        let readers = [source.reader(), target.reader()];
+        let [sent, installed] = readers.each_ref().map(|rows| rows.export().unwrap().digest(&|| true).unwrap());
+        assert_eq!(sent, installed);
     }
 }
 
@@ -183,8 +179,8 @@ fn wrong_records_cost_the_snapshot_and_not_the_member() {
     let mut extras = ChunkExtras::decode(&chunk.clients).unwrap();
     extras.records.reverse();
     chunk.clients = extras.encode();
-    assert!(matches!(perform(&mut importer, Job::Import(chunk)), Ok(Some(Input::ChunkImported))));
+    assert!(matches!(perform::<BlockPayload>(&mut importer, Job::Import(chunk)), Ok(Some(Input::ChunkImported))));
     let manifest = manifest_of(export.manifest(), &Membership::default());
-    let sealed = perform(&mut importer, Job::Seal(manifest)).unwrap();
+    let sealed = perform::<BlockPayload>(&mut importer, Job::Seal(manifest)).unwrap();
     assert!(matches!(sealed, Some(Input::ImportSealed { outcome: Sealed::Broken })));
 }

@@ -19,7 +19,7 @@ fn catalog() -> Catalog<Arc<dyn Table>> {
     let mut catalog = Catalog::open(table, GroupId(0), GENESIS).expect("a new one");
     let position = Position { term: Term(7), index: LogIndex(1) };
     let head = EntryHead::chained(GENESIS, position, EntryKind::Blank, 0, BodyDigest::of(&[]));
-    catalog.apply(&Entry { head, body: bytes::Bytes::new() }).expect("it is the first entry");
+    catalog.apply(&[Entry { head, body: bytes::Bytes::new() }], |_| None).expect("it is the first entry");
     catalog
 }
 

@@ -6,7 +6,7 @@
 
 use core::time::Duration;
 
-use blockraft_catalog::{AnyCommand, AnyRequest, Command, GraphCommand};
+use blockraft_catalog::{AnyCommand, Command, GraphCommand, Request};
 
 use crate::freshness::Moment;
 
@@ -69,7 +69,7 @@ impl Schedule {
 
 /// One for a small put, its pin or a delete, otherwise zero. Other commands never wait for a round.
 #[must_use]
-pub fn writes_of(request: &AnyRequest) -> usize {
+pub fn writes_of(request: &Request) -> usize {
     match request.command {
         AnyCommand::Basic(Command::Put { length, .. }) => usize::from(length as usize <= SMALL_BYTES_MAX),
         AnyCommand::Basic(Command::Delete { .. }) => 1,

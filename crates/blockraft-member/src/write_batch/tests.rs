@@ -1,5 +1,5 @@
 use blockraft_blocks::{HashCode, Multihash};
-use blockraft_catalog::{GraphCommand, PinId, batch};
+use blockraft_catalog::{ClusterVersion, GraphCommand, PinId, batch};
 use blockraft_types::LogIndex;
 
 use super::*;
@@ -24,20 +24,17 @@ fn puts_and_deletes_never_share_an_entry() {
     assert!(gathered.is_empty());
 }
 
-/// A leader refuses such a batch as a whole while a member runs an earlier release.
 #[test]
-fn commands_for_gradual_pins_share_an_entry_with_no_other_command() {
-    let advance = |asker| {
-        let pin = PinId { opened: LogIndex(asker), number: 0 };
-        Submission { request: GraphCommand::AdvancePin { pin }.into(), asker: asker as u32 }
-    };
-    let mut gathered = vec![advance(1), delete(2), put(3), advance(4)];
+fn steps_of_pins_share_an_entry_with_deletes_but_not_with_puts_or_a_raise_of_the_version() {
+    let graph = |command: GraphCommand, asker| Submission { request: command.into(), asker };
+    let advance = |asker| graph(GraphCommand::AdvancePin { pin: PinId { opened: LogIndex(1), number: asker } }, asker);
+    let raise = graph(GraphCommand::Request(RequestCommand::RaiseVersion(ClusterVersion::NEWEST)), 5);
+    let mut gathered = vec![advance(1), delete(2), put(3), raise, advance(4)];
     let filled = fill(&mut gathered, BatchLimits::default());
-    assert_eq!(filled.askers, [1, 4]);
-    assert!(batch::decode(&filled.body).is_err(), "an earlier release can't read the batch");
-    assert_eq!(batch::decode_any(&filled.body).map(|requests| requests.len()), Ok(2));
-    assert_eq!(fill(&mut gathered, BatchLimits::default()).askers, [2]);
+    assert_eq!(filled.askers, [1, 2, 4]);
+    assert_eq!(batch::decode(&filled.body).map(|requests| requests.len()), Ok(3));
     assert_eq!(fill(&mut gathered, BatchLimits::default()).askers, [3]);
+    assert_eq!(fill(&mut gathered, BatchLimits::default()).askers, [5]);
 }
 
 #[test]

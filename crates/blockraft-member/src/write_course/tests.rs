@@ -68,7 +68,7 @@ fn after_diversion(bytes: usize, outcome: Result<(), PutFailure>, view: View) ->
 fn a_diverted_block_is_inlined_only_if_the_store_is_full() {
     let submit = |inline| {
         let command = Command::Put { multihash: *block(100).multihash(), length: 100, inline };
-        Step::Submit(AnyRequest { turn: None, command: command.into() })
+        Step::Submit(Request { turn: None, command: command.into() })
     };
     assert_eq!(after_diversion(100, Ok(()), at(1)), submit(None));
     assert_eq!(after_diversion(100, Err(PutFailure::Full), at(1)), submit(Some(block(100).into_bytes())));
@@ -160,7 +160,7 @@ fn a_put_of_a_session_always_goes_through_the_log_and_carries_bytes_only_if_they
     let (mut course, step) = WriteCourse::put(Some(turn()), block.clone(), true, &limits());
     assert_eq!(step, Step::CheckCopy);
     assert_eq!(course.checked(Copy::Whole), Step::Admit);
-    assert!(matches!(course.admitted(at(0).now), Step::Submit(AnyRequest { turn: Some(_), .. })));
+    assert!(matches!(course.admitted(at(0).now), Step::Submit(Request { turn: Some(_), .. })));
     assert_eq!(course.submitted(refused(NotProposed::Overloaded), at(1)), Step::Spread(block));
 }
 

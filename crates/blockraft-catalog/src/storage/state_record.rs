@@ -1,0 +1,41 @@
+//! The record with the state of the catalog, in all its stored versions.
+//!
+//! The record is local to a replica: neither snapshots nor digests include its bytes.
+
+use blockraft_types::ChainDigest;
+
+use crate::storage::record::{DecodeRecordError, decode, decode_as, encode_as};
+use crate::storage::row::{CatalogState, Slot};
+
+/// The value under the state's key in the table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct StateRecord {
+    /// The chain digest before the first entry: identifies cluster, group and founding members.
+    pub(crate) genesis: ChainDigest,
+    pub(crate) state: CatalogState,
+    /// The slot of the rows in force.
+    pub(crate) slot: Slot,
+}
+
+impl StateRecord {
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        encode_as(STATE_VERSION, &(self.genesis, self.state, self.slot))
+    }
+
+    pub(crate) fn decode(record: &[u8]) -> Result<Self, DecodeRecordError> {
+        let (genesis, state, slot) = match record.first().copied() {
+            Some(VERSION_WITHOUT_SLOT) => decode(record).map(|(genesis, state)| (genesis, state, Slot::First))?,
+            Some(version @ FIRST_VERSION_WITH_SLOT..STATE_VERSION) => decode_as(version, record)?,
+            _ => decode_as(STATE_VERSION, record)?,
+        };
+        Ok(Self { genesis, state, slot })
+    }
+}
+
+/// The version in which the record is written.
+const STATE_VERSION: u8 = 6;
+
+/// All versions from this one on have the same layout.
+const FIRST_VERSION_WITH_SLOT: u8 = 2;
+
+const VERSION_WITHOUT_SLOT: u8 = 1;
