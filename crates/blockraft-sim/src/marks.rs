@@ -273,8 +273,6 @@ marks! {
     StopAllowed = "a member stopped after can-stop had allowed it",
     /// `can-stop` kept refusing to let a member stop.
     StopRefused = "can-stop kept refusing",
-    /// The cluster version rose after pins were set.
-    RaisedAmidPins = "the cluster version rose after pins were set",
     /// The keeper completed a pin.
     KeeperFilled = "the keeper completed a pin",
     /// The keeper abandoned a pin.
@@ -319,8 +317,6 @@ marks! {
     PinExpired = "a pin expired",
     /// A version displaced another.
     VersionDisplaced = "a version displaced another",
-    /// The keeper indexed older pins.
-    IndexFilled = "the keeper indexed older pins",
     /// A setting was written.
     SettingWritten = "a setting was written",
     /// A change of a setting lost a race.

@@ -103,10 +103,7 @@ impl Oracle {
             RequestCommand::ReleasePin(pin) => self.rules().remove_gradual(*pin),
             RequestCommand::RemoveOwnPins(selection) => self.rules().remove(selection, Reach::Own),
             RequestCommand::Enable => GraphOutcome::Enabled,
-            RequestCommand::IndexPins { .. } => {
-                self.marks.push(Mark::IndexFilled);
-                GraphOutcome::Done
-            }
+            RequestCommand::IndexPins { .. } => GraphOutcome::Done,
             RequestCommand::OpenImport(holder) => {
                 let import = holder.import(position.index, number, turn);
                 let is_opened = self.dag.open(import) == Outcome::ImportOpened;
@@ -131,9 +128,6 @@ impl Oracle {
                 Some(PinPhase::Filling | PinPhase::Releasing) => GraphOutcome::PinIncomplete,
             },
             RequestCommand::RaiseVersion(ClusterVersion::Hosting | ClusterVersion::Denylists) => {
-                if !self.pins().knows_upkeep && self.pins().is_used() {
-                    self.marks.push(Mark::RaisedAmidPins);
-                }
                 self.dag.gradual.knows_upkeep = true;
                 self.dag.gradual.knows_hosting = true;
                 GraphOutcome::Enabled

@@ -150,10 +150,8 @@ impl Transport for Endpoint {
         self.connections.lock().values().map(FrameSender::peer).map(status).collect()
     }
 
-    /// In runs with a keeper, peers appear to run an older release at first, so the cluster version rises under load.
     fn wire_version(&self, _: NodeId) -> u16 {
-        let is_old = self.boot.stage(|stage| stage.upkeep.as_ref().is_some_and(|upkeep| !upkeep.is_upgraded));
-        if is_old == Some(true) { VERSION_BEFORE_UPKEEP } else { *WIRE_VERSIONS.end() }
+        *WIRE_VERSIONS.end()
     }
 
     fn exchanges_versions(&self) -> bool {
@@ -175,5 +173,3 @@ fn exchange_messages(bytes: &Bytes) -> Vec<Message> {
 }
 
 const INBOX_BYTES: u32 = 64 << 20;
-
-const VERSION_BEFORE_UPKEEP: u16 = 8;

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use blockraft_keeper::Rows;
 use blockraft_node::simulation::Task;
-use blockraft_node::{ClusterVersion, Node, OwnerUpdate, UploadKind};
+use blockraft_node::{Node, OwnerUpdate, UploadKind};
 use futures::FutureExt;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
@@ -46,9 +46,7 @@ pub(super) async fn play(cluster: &mut Cluster) -> Option<()> {
 async fn create_owner(cluster: &Cluster, place: usize, tenant: &Tenant) -> bool {
     let (owner, mut update) = (tenant.owner.clone(), OwnerUpdate::default());
     update.quota = Some(Some(tenant.quota()));
-    let create = async move |_: &Server, node: &Node| {
-        node.require_version(ClusterVersion::Hosting).await.is_ok() && node.set_owner(None, owner, update).await.is_ok()
-    };
+    let create = async move |_: &Server, node: &Node| node.set_owner(None, owner, update).await.is_ok();
     cluster.on(place, create).await == Some(true)
 }
 

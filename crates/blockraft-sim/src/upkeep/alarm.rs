@@ -26,7 +26,7 @@ pub(crate) async fn serve(client: Client, corrupts: bool) {
             corrupt_report(&client, audit.index).await;
             continue;
         }
-        if client.is_upgraded() && client.permille(300) {
+        if client.permille(300) {
             drop(client.node.begin_catalog_audit([AuditScope::Digests, AuditScope::Holds][client.below(2)]).await);
         }
     }

@@ -4,9 +4,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::{
-    Author, ClusterVersion, GradualPin, GraphOutcome, ListedPin, NewPin, PinId, PinPhase, RequestCommand, Vertex,
-};
+use blockraft_catalog::{Author, GradualPin, GraphOutcome, ListedPin, NewPin, PinId, PinPhase, RequestCommand, Vertex};
 use blockraft_keeper::Rows;
 use blockraft_node::{Account, Node, PinSet};
 use blockraft_types::Turns;
@@ -54,10 +52,6 @@ impl Client {
         self.boot.stage(|stage| stage.judge(verdict));
     }
 
-    pub(crate) fn is_upgraded(&self) -> bool {
-        self.node.cluster_version() == ClusterVersion::NEWEST
-    }
-
     pub(crate) fn has(&self, vertex: Vertex) -> bool {
         self.rows.visible(&vertex.multihash).is_ok_and(|row| row.value.is_some())
     }
@@ -94,7 +88,6 @@ impl Client {
     /// Submits a command without the API's own checks, sometimes in a session. The catalog has to enforce its rules.
     pub(crate) async fn request(&self, command: RequestCommand) -> Option<GraphOutcome> {
         let (command, mut turn) = (self.author.iter().cloned().fold(command, RequestCommand::by), None);
-        self.node.finish_upgrade().await.ok()?;
         if self.permille(250) {
             let mut turns = Turns::new(self.node.open_session().await.ok()?);
             let sequence = turns.begin(1).expect("no other turn is open");

@@ -114,7 +114,6 @@ async fn root(client: &Client) -> Option<Cid> {
     let (mut draft, mut options) = (Draft::new(client, None), WriteOptions::default());
     options.create = true;
     draft.write_in_place(&"/0".parse().ok()?, options, bytes::Bytes::new()).await.ok()?;
-    client.node.finish_upgrade().await.ok()?;
     let root = draft.store().await.ok()?.root;
     client.pin_set().add(&root, &PinOptions::default().named(FOLDERS_PIN).exact_cid()).await.ok()?;
     let first =

@@ -11,10 +11,6 @@ use crate::weather::Weather;
 pub(crate) struct Upkeep {
     /// The keeper waits for seconds, so the nodes' clocks run so many times as fast as the run's.
     pub(crate) speed: u32,
-    /// From when on leaders raise the cluster version.
-    pub(crate) raise_at: Time,
-    /// Until then, nodes announce an old wire version.
-    pub(crate) is_upgraded: bool,
     /// Users outlast the faults, which leave many runs little time with a leader.
     pub(crate) users_end: Time,
     pub(crate) seed: u64,
@@ -24,8 +20,6 @@ pub(crate) struct Upkeep {
     pub(crate) has_alarms: bool,
     /// In a world with owners.
     pub(crate) clocks: Option<WallClocks>,
-    /// Whether the version rises amid hundreds of pins.
-    pub(crate) is_crowded: bool,
 }
 
 impl Upkeep {
@@ -33,22 +27,19 @@ impl Upkeep {
         let second = chance.between(40_000, 100_000) + weather.latency.min + weather.log_sync.min;
         Self {
             speed: (1_000_000 / second).max(1) as u32,
-            raise_at: Time(chance.below(weather.trouble / 2)),
-            is_upgraded: false,
             users_end: Time(weather.trouble + chance.below(40) * second),
             seed: chance.below(1 << 48),
             checker: Checker::default(),
             library: Library::default(),
             has_alarms: chance.permille(250),
             clocks: None,
-            is_crowded: false,
         }
     }
 
     /// Adds owners, expiry, a kept reference and a setting of the cluster.
     pub(crate) fn with_owners(self, chance: &mut Chance, weather: &Weather) -> Self {
         let clocks = Some(WallClocks { seed: chance.draw(), speed: self.speed, healed: Time(weather.trouble) });
-        Self { clocks, is_crowded: chance.permille(80), raise_at: Time(self.raise_at.0 / 4), ..self }
+        Self { clocks, ..self }
     }
 }
 

@@ -41,7 +41,7 @@ pub(crate) async fn obey(client: Client) {
 /// Sets, extends, removes and reads the value.
 pub(crate) async fn serve(client: Client) {
     while client.pause(PAUSE_MILLIS_MAX).await {
-        if client.is_upgraded() && matches!(act(&client).await, Err(Failure::Overtaken(_))) {
+        if matches!(act(&client).await, Err(Failure::Overtaken(_))) {
             client.meet(Mark::SettingOvertaken);
         }
     }

@@ -1,11 +1,9 @@
 //! The owners at a node, and their operator. Each owner aims at the ids, roots and references of all.
 
-use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_catalog::{
     Author, Label, LifetimeCommand, NewPin, Notes, Owner, OwnerChange, OwnerUpdate, PinMode, PinModes, PinNames,
     PinPhase, PinRoot, PinSelection, PinUpdate, ReferenceChange, RequestCommand, Target, Uploads, Vertex,
 };
-use futures::future::join_all;
 
 use crate::upkeep::client::Client;
 use crate::upkeep::clocks::WallClocks;
@@ -14,9 +12,6 @@ use crate::upkeep::user::{SHARED_MAX, finish, name, order, upload};
 /// Makes one request after the other.
 pub(crate) async fn serve(client: Client, clocks: WallClocks) {
     while client.pause(PAUSE_MILLIS_MAX).await {
-        if !client.is_upgraded() {
-            continue;
-        }
         let owner = OWNERS.get(client.below(OWNERS.len() + 1)).and_then(|name| Owner::new(*name).ok());
         let is_absent = |owner: &Owner| client.rows.owner(owner).is_ok_and(|record| record.value.is_none());
         if let Some(owner) = owner.clone().filter(|owner| is_absent(owner) || client.permille(100)) {
@@ -114,34 +109,6 @@ async fn deploy(client: &Client, root: Vertex) -> Option<()> {
     client.request(RequestCommand::ChangeReference(change)).await.map(drop)
 }
 
-/// Adds so many pins before the upgrade that the keeper has to index them.
-pub(crate) async fn add_crowd(client: &Client) {
-    let (block, root) = crowd();
-    let count = || client.rows.pins(None, usize::MAX).map_or(0, |page| page.value.items.len());
-    while !client.is_upgraded() && count() < CROWD {
-        client.pause(0).await;
-        if client.node.finish_upgrade().await.is_ok()
-            && (client.has(root.vertex()) || client.node.put(block.clone()).await.is_ok())
-        {
-            let names = (0..CROWD_AT_ONCE).filter_map(|_| Label::new(client.below(1 << 20).to_string()).ok());
-            let pins = names.map(|name| NewPin::new(root, PinMode::Direct, name, Notes::default()));
-            join_all(Vec::from_iter(pins.map(|pin| client.node.submit(None, RequestCommand::PinLeaf(pin).into()))))
-                .await;
-        }
-    }
-}
-
-pub(crate) async fn remove_crowd(client: &Client) -> Option<()> {
-    let all = client.is_upgraded().then(|| PinSelection::new(crowd().1, PinModes::Both, PinNames::All))?;
-    client.request(RequestCommand::RemovePins(all)).await.map(drop)
-}
-
-fn crowd() -> (Block, PinRoot) {
-    let block = Block::hash(HashCode::Sha2_256, "crowd".to_owned());
-    let root = PinRoot::any(Vertex { multihash: *block.multihash(), codec: Codec::RAW });
-    (block, root)
-}
-
 fn site() -> Label {
     Label::new("site").unwrap_or_default()
 }
@@ -154,7 +121,3 @@ const QUOTA_MAX: usize = 300;
 
 const LIFE_MILLIS_MAX: usize = 25_000;
 const PAUSE_MILLIS_MAX: usize = 300;
-
-/// More pins than a catalog indexes with the raise itself.
-const CROWD: usize = 270;
-const CROWD_AT_ONCE: usize = 24;

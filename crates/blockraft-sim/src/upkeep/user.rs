@@ -59,7 +59,7 @@ async fn act(client: &Client) -> Option<()> {
             if client.permille(400) {
                 finish(client, order(client, pin.root, None).await?).await;
             }
-            if client.is_upgraded() && client.permille(300) {
+            if client.permille(300) {
                 // The catalog has to refuse a command that comes too early.
                 client.request(RequestCommand::FinishReplacement { old: *old, new }).await?;
             }

@@ -1,4 +1,4 @@
-//! Starts GC and the clients at a node, and drives its wall clock and the cluster's upgrade.
+//! Starts GC and the clients at a node, and drives its wall clock.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -23,7 +23,6 @@ pub(crate) fn start(host: &Host) -> Option<()> {
     node.set_collection_policy(CollectionPolicy { mode, grace, blocks_per_second: user::COLLECTED_MAX });
     let chance = Arc::new(Mutex::new(Chance::new(seed + boot.number, boot.place as u64)));
     let client = Client { boot, node, rows, library, chance, author: None };
-    process.spawn(upgrade(client.clone()));
     process.spawn(user::serve(client.clone()));
     process.spawn(folders::serve(client.clone()));
     process.spawn(alarm::serve(client.clone(), corrupts));
@@ -31,23 +30,6 @@ pub(crate) fn start(host: &Host) -> Option<()> {
     process.spawn(tenant::serve(client.clone(), clocks?));
     process.spawn(settings::obey(client.clone()));
     process.spawn(settings::serve(client));
-    Some(())
-}
-
-/// Lets the nodes announce the newest wire version. The leader then raises the cluster version.
-async fn upgrade(client: Client) -> Option<()> {
-    let (raise_at, is_crowded) =
-        client.boot.stage(|stage| stage.upkeep.as_ref().map(|it| (it.raise_at, it.is_crowded)))??;
-    while client.boot.stage(|stage| stage.now < raise_at)? || !client.node.is_leader() {
-        sleep(PERIOD).await;
-    }
-    if is_crowded {
-        tenant::add_crowd(&client).await;
-    }
-    client.boot.stage(|stage| stage.upkeep.iter_mut().for_each(|upkeep| upkeep.is_upgraded = true));
-    while is_crowded && tenant::remove_crowd(&client).await.is_none() {
-        sleep(PERIOD).await;
-    }
     Some(())
 }
 

@@ -68,7 +68,6 @@ fn no_law_is_broken_in_worlds_with_a_keeper_and_each_takes_the_same_way_twice() 
     let sum = Campaign { limits, ..campaign(20, 30, Times::Twice) }.run(|_| {});
     assert_eq!(sum.failures, []);
     for mark in [
-        Mark::RaisedAmidPins,
         Mark::KeeperFilled,
         Mark::KeeperReleased,
         Mark::KeeperReplaced,
@@ -83,7 +82,7 @@ fn no_law_is_broken_in_worlds_with_a_keeper_and_each_takes_the_same_way_twice() 
 #[test]
 fn no_law_is_broken_in_worlds_with_owners_and_each_takes_the_same_way_twice() {
     let limits = Limits { owners: true, ..Limits::default() };
-    // A busy run, one with a backlog for the index, and one with a refund.
+    // Busy runs, and one with a refund.
     let sums = [13, 11, 1].map(|seed| Campaign { limits, ..campaign(seed, seed + 1, Times::Twice) }.run(|_| {}));
     for sum in &sums {
         assert_eq!(sum.failures, []);
