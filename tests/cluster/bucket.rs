@@ -67,10 +67,7 @@ async fn no_bucket_is_attached_unless_every_member_can_use_the_same_one() {
         assert_eq!(node.bucket_status().phase, BucketPhase::None);
     }
     cluster.bucket.set([other], None);
-    cluster.versions.set(NodeId(1), other, Some(7));
-    assert_eq!(attach_to("s3://a").await, Err(BucketError::Silent { node: other }));
     assert_eq!(node.bucket(BucketOperation::Purge).await, Err(BucketError::NotAttached));
-    cluster.versions.set(NodeId(1), other, None);
     for _ in 0..2 {
         assert_eq!(attach_to("s3://a").await.unwrap().phase, BucketPhase::Attached);
     }

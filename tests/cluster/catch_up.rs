@@ -26,12 +26,11 @@ fn forgetful(config: &mut NodeConfig) {
         CompactionPolicy { entries_max: 10, entries_kept: 5, ..CompactionPolicy::default() };
 }
 
-/// Counts the transfers to a returning member of wire version `version`. One copy at the leader is damaged.
-async fn transfers(way: Way, version: Option<u16>) -> u64 {
+/// Counts the transfers to a returning member. One copy at the leader is damaged.
+async fn transfers(way: Way) -> u64 {
     let mut cluster = Cluster::start_tuned(3, if way == Way::Snapshot { forgetful } else { calm }).await;
     let late = cluster.follower().await;
     cluster.crash(late).await;
-    cluster.ids().for_each(|node| cluster.versions.set(node, late, version));
     let leader = cluster.leader().await;
     let blocks: Vec<Block> = (0..BLOCKS).map(block).collect();
     for some in blocks.chunks(25) {
@@ -56,15 +55,7 @@ async fn transfers(way: Way, version: Option<u16>) -> u64 {
 #[tokio::test(crate = "virtual_time")]
 async fn fetched_small_blocks_share_transfers() {
     for way in [Way::Log, Way::Snapshot] {
-        let transfers = transfers(way, None).await;
-        assert!(transfers <= BLOCKS / 2, "{transfers} transfers by {way:?}");
-    }
-}
-
-#[tokio::test(crate = "virtual_time")]
-async fn an_older_member_gets_each_fetched_block_by_itself() {
-    for (way, version) in [(Way::Log, 1), (Way::Snapshot, 6)] {
-        let transfers = transfers(way, Some(version)).await;
-        assert!(BLOCKS <= transfers, "{transfers} transfers by {way:?}");
+        let transfers = transfers(way).await;
+        assert!((BLOCKS / 100..=BLOCKS / 2).contains(&transfers), "{transfers} transfers by {way:?}");
     }
 }

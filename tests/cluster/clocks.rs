@@ -3,18 +3,16 @@
 use core::time::Duration;
 
 use blockraft_blocks::Codec;
-use blockraft_catalog::ClusterVersion;
 use blockraft_node::simulation::Process;
 use blockraft_node::{BucketOperation, PinOptions};
 use blockraft_tests::bucket::{attach, block, brisk, put_all, until};
-use blockraft_tests::{Cluster, PATIENCE, eventually, settle, virtual_time};
+use blockraft_tests::{Cluster, PATIENCE, settle, virtual_time};
 use blockraft_types::NodeId;
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_member_with_a_wrong_clock_dates_pins_and_expiries_by_the_majority() {
     let (cluster, wrong) = (Cluster::start(3).await, NodeId(1));
     let node = cluster.node(wrong);
-    eventually("the upgrade", PATIENCE, || (node.cluster_version() == ClusterVersion::NEWEST).then_some(())).await;
     for (number, time) in [(0, true_time() - 2 * DAY), (1, true_time() + 400 * DAY)] {
         cluster.member(wrong).set_wall_clock(time);
         knows_the_time(&cluster, wrong).await;
@@ -48,27 +46,26 @@ async fn a_leader_whose_clock_is_ahead_dates_no_checkpoint_in_the_future() {
     cluster.stop().await;
 }
 
-/// The negative control: wire version 11 is release 0.4.0.
+/// The negative control.
 #[tokio::test(crate = "virtual_time")]
-async fn among_older_members_a_node_has_only_its_own_clock() {
-    let (cluster, [leader, old, _]) = Cluster::start_mixed(11).await;
-    cluster.ids().for_each(|peer| cluster.versions.set(old, peer, Some(11)));
-    cluster.member(old).set_wall_clock(true_time() - 2 * DAY);
-    eventually("a round of clock readings", PATIENCE, || cluster.node(leader).majority_time()).await;
-    assert_eq!(cluster.node(old).majority_time(), None);
-    let node = cluster.node(old).clone();
-    let time = cluster.member(old).run(async move { node.cluster_time().now() }).await;
-    assert!(is_near(time, true_time() - 2 * DAY));
+async fn a_majority_of_wrong_clocks_outvotes_the_right_one() {
+    let cluster = Cluster::start(3).await;
+    for wrong in [NodeId(1), NodeId(2)] {
+        cluster.member(wrong).set_wall_clock(true_time() - 2 * DAY);
+    }
+    let is_outvoted = async || is_near(time_at(&cluster, NodeId(3)).await, true_time() - 2 * DAY).then_some(());
+    settle("the member takes the wrong time", PATIENCE, is_outvoted).await;
     cluster.stop().await;
+}
+
+async fn time_at(cluster: &Cluster, id: NodeId) -> u64 {
+    let node = cluster.node(id).clone();
+    cluster.member(id).run(async move { node.cluster_time().now() }).await
 }
 
 /// Waits until the member has outvoted its own clock.
 async fn knows_the_time(cluster: &Cluster, id: NodeId) {
-    let is_right = async || {
-        let node = cluster.node(id).clone();
-        let time = cluster.member(id).run(async move { node.cluster_time().now() }).await;
-        is_near(time, true_time()).then_some(())
-    };
+    let is_right = async || is_near(time_at(cluster, id).await, true_time()).then_some(());
     settle("the member knows the true time", PATIENCE, is_right).await;
 }
 

@@ -1,10 +1,9 @@
-//! Collections beside imports, through several nodes and with members of an earlier release.
-
-#![expect(deprecated, reason = "these tests also cover the released ways to pin")]
+//! Collections beside imports, through several nodes.
 
 use blockraft_blocks::{Block, Codec, HashCode};
-use blockraft_catalog::{PinMode, Vertex};
-use blockraft_node::{CollectError, CollectionMode, CollectionPolicy, Consistency, Node, Outcome};
+use blockraft_node::{
+    CollectionMode, CollectionPolicy, Consistency, Node, Outcome, PinExtent, PinOptions, UnpinOptions,
+};
 use blockraft_tests::{Cluster, PATIENCE, eventually, virtual_time};
 
 fn block(number: u32) -> Block {
@@ -25,8 +24,8 @@ async fn an_import_through_one_node_keeps_what_another_node_finds_while_the_lead
     for written in leader.put_many((0..40).map(block).collect()).await {
         written.expect("put");
     }
-    let root = Vertex { multihash: *block(30).multihash(), codec: Codec::RAW };
-    leader.pin(root, PinMode::Direct).await.expect("pinned");
+    let root = block(30).cid(Codec::RAW);
+    leader.pin_set().add(&root, &PinOptions::new(PinExtent::Direct)).await.expect("pinned");
 
     let import = follower.open_import().await.expect("opened");
     // The other node hears of the import by the read index of a put, or by the position that a client carries.
@@ -34,7 +33,7 @@ async fn an_import_through_one_node_keeps_what_another_node_finds_while_the_lead
         assert_eq!(written.expect("put").outcome, Outcome::AlreadyPresent);
     }
     assert!(has(third, 30).await);
-    leader.unpin(root, PinMode::Direct).await.expect("unpinned");
+    leader.pin_set().remove(&root, &UnpinOptions::default()).await.expect("removed").value.expect("it was pinned");
     let policy =
         CollectionPolicy { mode: CollectionMode::Continuous, grace: core::time::Duration::ZERO, blocks_per_second: 7 };
     for node in [leader, follower, third] {
@@ -46,20 +45,5 @@ async fn an_import_through_one_node_keeps_what_another_node_finds_while_the_lead
     }
     import.end().await.expect("ended");
     eventually("the rest is collected", PATIENCE, || (leader.status().catalog.blocks == 0).then_some(())).await;
-    cluster.stop().await;
-}
-
-#[tokio::test(crate = "virtual_time")]
-async fn with_a_member_of_an_earlier_release_an_open_import_keeps_everything() {
-    let (cluster, [leader, old, follower]) = Cluster::start_mixed(3).await;
-    for id in [leader, follower] {
-        let node = cluster.node(id);
-        node.put(block(1)).await.expect("put");
-        let import = node.open_import().await.expect("opened");
-        assert!(matches!(node.collect(None, 100).await, Err(CollectError::Held)));
-        import.end().await.expect("ended");
-        assert_eq!(node.collect(None, 100).await.expect("collected").blocks, 1);
-    }
-    cluster.versions.set(leader, old, None);
     cluster.stop().await;
 }

@@ -5,7 +5,7 @@ use blockraft_blocks::{Block, Codec, HashCode, Multihash, PutOutcome};
 use blockraft_catalog::{FOLDERS_PIN, Label, ReferenceChange, Target};
 use blockraft_files::mutable::{Change, Source, Stat, WriteOptions};
 use blockraft_files::{AccessError, BlockAccess, cat};
-use blockraft_node::{ClusterVersion, Consistency, Node, PinOptions};
+use blockraft_node::{Consistency, Node, PinOptions};
 use blockraft_tests::{Cluster, PATIENCE, settle, virtual_time};
 use futures::TryStreamExt;
 use futures::future::join_all;
@@ -41,7 +41,6 @@ async fn write_byte(node: &Node, offset: u8) {
 }
 
 async fn write_byte_quickly(node: &Node, offset: u8) {
-    node.require_version(ClusterVersion::Upkeep).await.expect("raised");
     let (path, mut options) = ("/shared/f".parse().expect("a path"), WriteOptions::default());
     (options.offset, options.create, options.parents) = (offset.into(), true, true);
     let folders = node.folders().sharing_commits(true);

@@ -69,12 +69,3 @@ async fn a_member_that_alone_cannot_write_still_reports_and_is_not_ready() {
         cluster.stop().await;
     }
 }
-
-#[tokio::test(crate = "virtual_time")]
-async fn a_member_of_release_0_4_is_not_asked_and_not_called_broken() {
-    let (cluster, [leader, old, new]) = Cluster::start_mixed(11).await;
-    hear(cluster.node(leader), "healthy: all 3 members").await;
-    let health = cluster.node(leader).fresh_cluster_health().await;
-    assert_eq!([old, new].map(|node| health.observations.report(node).is_some()), [false, true]);
-    cluster.stop().await;
-}

@@ -1,20 +1,16 @@
 //! A slow request for a pin fails while another request for the same pin succeeds.
 
-#![expect(deprecated, reason = "the released way to pin must be safe too, and shares its steps with the pin set")]
-
 use core::future::poll_fn;
 use core::pin::pin;
 use core::task::Poll;
 
-use blockraft_blocks::{Block, Codec, HashCode};
-use blockraft_catalog::{Label, Links, PinMode, Vertex};
-use blockraft_node::{Node, Outcome, PinError, Pinning};
-use blockraft_tests::{Cluster, PATIENCE, virtual_time};
+use blockraft_blocks::{Block, Cid, Codec, HashCode};
+use blockraft_catalog::{Links, Vertex};
+use blockraft_node::{Node, Outcome, PinError, PinOptions};
+use blockraft_tests::{Cluster, virtual_time};
 
-async fn pin_shared(node: &Node, root: Vertex) -> Result<(), PinError> {
-    let name = Label::new("shared").expect("short");
-    while let Pinning::GoesOn { .. } = node.pin_named(root, PinMode::Recursive, name.clone(), PATIENCE).await? {}
-    Ok(())
+async fn pin_shared(node: &Node, root: &Cid) -> Result<(), PinError> {
+    node.pin_set().add(root, &PinOptions::default().named("shared")).await.map(drop)
 }
 
 /// Round `n` pauses the slow request before its `n`th step, until a request ends without a pause.
@@ -26,22 +22,23 @@ async fn a_failed_request_never_takes_an_acknowledged_pin_wherever_it_pauses() {
         let [top, leaf] = [0, 1].map(|part| Block::hash(HashCode::Sha2_256, vec![round, part]));
         let root = Vertex { multihash: *top.multihash(), codec: Codec::DAG_CBOR };
         let below = Vertex { multihash: *leaf.multihash(), codec: Codec::RAW };
+        let cid = top.cid(root.codec);
         fast.put(top).await.expect("put");
         fast.link(root, Links::new([below]).expect("few")).await.expect("linked");
 
-        let (mut request, mut steps) = (pin!(pin_shared(slow, root)), 0..round);
+        let (mut request, mut steps) = (pin!(pin_shared(slow, &cid)), 0..round);
         let paused =
             poll_fn(|context| steps.next().map_or(Poll::Ready(None), |_| request.as_mut().poll(context).map(Some)));
         if let Some(alone) = paused.await {
             assert!(matches!(alone, Err(PinError::Incomplete { .. })), "{alone:?}");
-            assert_eq!(fast.named_pins_of(root).await.expect("read"), [], "a failed request leaves no pin");
+            assert_eq!(fast.pin_set().of(&cid).await.expect("read"), [], "a failed request leaves no pin");
             break;
         }
         fast.put(leaf).await.expect("put");
-        pin_shared(fast, root).await.expect("all blocks are there");
+        pin_shared(fast, &cid).await.expect("all blocks are there");
         let resumed = request.await;
         assert!(matches!(resumed, Ok(()) | Err(PinError::Incomplete { .. })), "{resumed:?}");
-        assert_eq!(fast.named_pins_of(root).await.expect("read").len(), 1, "round {round}");
+        assert_eq!(fast.pin_set().of(&cid).await.expect("read").len(), 1, "round {round}");
         assert_eq!(fast.delete(below.multihash).await.expect("answered").outcome, Outcome::HeldByPin);
     }
     cluster.stop().await;

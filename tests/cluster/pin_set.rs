@@ -1,10 +1,10 @@
-//! Uploads, pins and references across the death of a node, and beside a member of an earlier release.
+//! Uploads, pins and references across the death of a node, and pins that an earlier release has stored.
 
 use core::time::Duration;
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
 use blockraft_catalog::sessions::SESSIONS_MAX;
-use blockraft_catalog::{Label, PinRoot, ReferenceChange, Target};
+use blockraft_catalog::{GraphCommand, GraphOutcome, Label, Notes, PinMode, PinRoot, ReferenceChange, Target, Vertex};
 use blockraft_files::Keeping;
 use blockraft_node::{Node, Outcome, PinError, PinExtent, PinOptions, PinOutcome, Pinning, UnpinOptions};
 use blockraft_tests::tuning::calm;
@@ -150,28 +150,24 @@ async fn the_import_of_a_dead_node_expires() {
 }
 
 #[tokio::test(crate = "virtual_time")]
-async fn pins_work_beside_an_old_member_and_record_spellings_once_the_leader_sees_its_upgrade() {
-    let (cluster, [leader, old, new]) = Cluster::start_mixed(5).await;
-    let (node, pins) = (cluster.node(new), cluster.node(new).pin_set());
-    let (pin, unpin) = (PinOptions::default().exact_cid().exclusive(), UnpinOptions::default().exact_cid());
-    for (seed, observer, name) in [(1, leader, ""), (2, new, "named")] {
-        cluster.versions.set(observer, old, Some(5));
-        let [v0, v1] = put(node, seed).await;
-        Keeping::begin(node.pin_set()).await.expect("opened").end().await;
-        pins.add(&v1, &PinOptions::new(PinExtent::Direct)).await.expect("pinned");
-        pins.add(&v1, &pin.clone().named(name)).await.expect("pinned");
-        let direct = pins.add(&v1, &PinOptions::new(PinExtent::Direct).exclusive()).await;
-        assert!(matches!(direct, Err(PinError::PinnedRecursively)), "{direct:?}");
-        assert_eq!(pins.remove(&v0, &unpin).await.expect("removed").value, Some(PinExtent::Recursive));
-        assert_eq!(pins.of(&v1).await.expect("read"), []);
-    }
+async fn a_stored_pin_without_a_spelling_is_removed_under_either_and_a_new_pin_outlasts_it() {
+    let cluster = Cluster::start(3).await;
+    let node = cluster.node(cluster.follower().await);
+    let pins = node.pin_set();
     let [v0, v1] = put(node, 3).await;
-    pins.add(&v0, &pin).await.expect("a pin without a spelling");
-    for observer in [leader, new] {
-        cluster.versions.set(observer, old, None);
-    }
-    assert_eq!(pins.add(&v1, &pin).await.expect("pinned").value, PinOutcome::AlreadyPinned);
-    assert_eq!(pins.remove(&v0, &unpin).await.expect("removed").value, Some(PinExtent::Recursive));
+    let root = Vertex::of(&v0).expect("no identity CID");
+    let open =
+        GraphCommand::OpenPin { root, mode: PinMode::Recursive, name: Label::default(), notes: Notes::default() };
+    let opened = node.submit(None, open.into()).await.expect("applied").graph;
+    let Some(GraphOutcome::PinOpened { pin: old }) = opened else { panic!("{opened:?}") };
+    pins.fill(old).await.expect("complete");
+
+    let added = pins.add(&v1, &PinOptions::default().exact_cid().exclusive()).await;
+    assert_eq!(added.expect("pinned").value, PinOutcome::AlreadyPinned);
+    let direct = pins.add(&v1, &PinOptions::new(PinExtent::Direct).exclusive()).await;
+    assert!(matches!(direct, Err(PinError::PinnedRecursively)), "{direct:?}");
+    let removed = pins.remove(&v0, &UnpinOptions::default().exact_cid()).await;
+    assert_eq!(removed.expect("removed").value, Some(PinExtent::Recursive));
     assert_eq!(pins.of(&v1).await.expect("read").iter().map(|pin| pin.root.cid()).collect::<Vec<_>>(), [v1]);
     cluster.stop().await;
 }

@@ -1,13 +1,13 @@
-//! Gradual pins and references: they survive leaders, come by snapshots, and wait for the last member's upgrade.
-
-#![expect(deprecated, reason = "these tests also cover the released ways to pin")]
+//! Gradual pins and references: they survive leaders, and come by snapshots.
 
 use core::time::Duration;
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
-use blockraft_catalog::{Label, Links, Notes, PinId, PinMode, ReferenceChange, Target, Vertex};
+use blockraft_catalog::{Command, Label, Links, Notes, PinId, PinMode, PinRoot, ReferenceChange, Target, Vertex};
 use blockraft_driver::config::CompactionPolicy;
-use blockraft_node::{Consistency, Node, NodeConfig, Obstacle, Outcome, PinError, PinOptions, PinProgress, WriteError};
+use blockraft_node::{
+    Consistency, Node, NodeConfig, Outcome, PinError, PinOptions, PinProgress, UnpinOptions, WriteError,
+};
 use blockraft_tests::tuning::calm;
 use blockraft_tests::{Cluster, PATIENCE, eventually, virtual_time};
 use blockraft_types::NodeId;
@@ -32,7 +32,7 @@ async fn put_star(node: &Node, leaves: u32) -> Vertex {
 
 async fn open(node: &Node, root: Vertex) -> Result<PinId, WriteError> {
     let name = Label::new("kept").expect("short");
-    node.open_pin(root, PinMode::Recursive, name, Notes::default()).await.map(|opened| opened.pin)
+    node.pin_set().order(PinRoot::any(root), name, Notes::default()).await.map(|opened| opened.pin)
 }
 
 #[tokio::test(crate = "virtual_time")]
@@ -58,30 +58,23 @@ async fn a_pin_goes_on_at_another_node_when_the_leader_dies_in_its_middle() {
     cluster.stop().await;
 }
 
-/// Logs of a few entries, and chunks of a few rows.
 #[tokio::test(crate = "virtual_time")]
-async fn an_unpin_at_a_follower_that_is_behind_releases_the_first_gradual_pin_too() {
+async fn a_removal_at_a_follower_takes_a_stored_immediate_pin_and_a_gradual_pin() {
     let cluster = Cluster::start(3).await;
-    let (leader, follower) = (cluster.node(cluster.leader().await), cluster.follower().await);
+    let leader = cluster.node(cluster.leader().await);
+    let follower = cluster.node(cluster.follower().await);
     let root = put_star(leader, 3).await;
-    leader.pin(root, PinMode::Recursive).await.expect("pinned");
-    let stall = cluster.member(follower).stall_log(Duration::from_millis(200));
-    let opened = leader.open_pin(root, PinMode::Recursive, Label::default(), Notes::default()).await.expect("opened");
-    leader.advance_pin(opened.pin, PATIENCE).await.expect("all blocks are there");
-    let before = leader.status().last_applied();
-    let catch_up = async {
-        eventually("the unpin", PATIENCE, || (before < leader.status().last_applied()).then_some(())).await;
-        // The answer to this write follows the answer to the unpin, on the same connection.
-        cluster.node(follower).delete(*block(99).multihash()).await.expect("deleted");
-        stall.await;
-    };
-    let (unpinned, ()) = tokio::join!(cluster.node(follower).unpin(root, PinMode::Recursive), catch_up);
-    assert_eq!(unpinned.expect("unpinned").outcome, Outcome::Unpinned);
-    let found = leader.gradual_pin(opened.pin, Consistency::Linearizable).await.expect("read");
-    assert_eq!(found.value, None);
+    let cid = Cid::v1(root.codec, root.multihash);
+    leader.submit(None, Command::Pin { root, mode: PinMode::Recursive }.into()).await.expect("applied");
+    leader.pin_set().add(&cid, &PinOptions::default()).await.expect("pinned");
+    assert_eq!(follower.pin_set().of(&cid).await.expect("read").len(), 2);
+    follower.pin_set().remove(&cid, &UnpinOptions::default()).await.expect("removed");
+    assert_eq!(leader.pin_set().of(&cid).await.expect("read"), []);
+    assert_eq!(leader.delete(leaf(1).multihash).await.expect("answered").outcome, Outcome::Deleted);
     cluster.stop().await;
 }
 
+/// Logs of a few entries, and chunks of a few rows.
 fn forgetful(config: &mut NodeConfig) {
     calm(config);
     config.driver.replica.compaction =
@@ -95,8 +88,6 @@ fn forgetful(config: &mut NodeConfig) {
 async fn a_member_that_catches_up_by_a_snapshot_keeps_what_pins_hold_and_the_references() {
     let mut cluster = Cluster::start_tuned(3, forgetful).await;
     let late = cluster.follower().await;
-    // The first command for gradual pins needs every member.
-    open(cluster.node(late), leaf(9_999)).await.expect("opened");
     cluster.crash(late).await;
     let leader = cluster.leader().await;
     let node = cluster.node(leader);
@@ -146,11 +137,9 @@ async fn lead(cluster: &Cluster, member: NodeId) {
 }
 
 #[tokio::test(crate = "virtual_time")]
-async fn wide_blocks_and_inlined_roots_wait_for_the_last_upgrade() {
-    let (cluster, [leader, old, _]) = Cluster::start_mixed(5).await;
-    let node = cluster.node(leader);
-    let set_version = |version| cluster.ids().for_each(|id| cluster.versions.set(id, old, version));
-    set_version(Some(5));
+async fn the_links_of_wide_blocks_and_of_identity_cids_are_followed() {
+    let cluster = Cluster::start(3).await;
+    let node = cluster.node(cluster.leader().await);
     let link = |number| format!(r#"{{"/":"{}"}}"#, block(number).cid(Codec::RAW));
     let links: Vec<String> = (0..=10_000).map(link).collect();
     let wide = Block::hash(HashCode::Sha2_256, format!("[{}]", links.join(",")));
@@ -161,37 +150,9 @@ async fn wide_blocks_and_inlined_roots_wait_for_the_last_upgrade() {
         written.expect("put");
     }
 
-    let refused = pins.add(&root, &options).await;
-    assert!(matches!(refused, Err(PinError::WideBlock { node, .. }) if node == old), "{refused:?}");
-    let refused = pins.add(&inlined, &options).await;
-    assert!(matches!(refused, Err(PinError::InlineRoot(_))), "{refused:?}");
     pins.add(&"bafkqaaa".parse().expect("a CID"), &options).await.expect("no blocks to keep");
-
-    set_version(None);
     let lacking = pins.add(&root, &options).await;
     assert!(matches!(lacking, Err(PinError::Incomplete { .. })), "the links are recorded: {lacking:?}");
     pins.add(&inlined, &options).await.expect("pinned");
-    cluster.stop().await;
-}
-
-#[tokio::test(crate = "virtual_time")]
-async fn a_member_of_an_earlier_release_makes_the_first_command_be_refused_by_name() {
-    let (cluster, [leader, old, follower]) = Cluster::start_mixed(3).await;
-    cluster.node(leader).put(block(1)).await.expect("put");
-
-    cluster.versions.set(follower, old, Some(3));
-    assert_eq!(open(cluster.node(follower), leaf(1)).await, Err(WriteError::MemberTooOld { node: old }));
-    // The leader knows better than the node that asks.
-    cluster.versions.set(follower, old, None);
-    let refused = open(cluster.node(follower), leaf(1)).await;
-    assert!(matches!(refused, Err(WriteError::NotProposed { reason: Obstacle::Invalid, .. })), "{refused:?}");
-    assert_eq!(open(cluster.node(leader), leaf(1)).await, Err(WriteError::MemberTooOld { node: old }));
-    cluster.node(follower).delete(leaf(1).multihash).await.expect("other commands are taken");
-
-    cluster.versions.set(leader, old, None);
-    open(cluster.node(follower), leaf(1)).await.expect("every member is upgraded");
-    // A member that is down later is in nobody's way.
-    cluster.versions.set(leader, old, Some(1));
-    open(cluster.node(leader), leaf(2)).await.expect("the log has such commands already");
     cluster.stop().await;
 }

@@ -21,12 +21,11 @@ fn far(config: &mut NodeConfig) {
     config.driver.replica.core = Config::new(options).expect("heartbeats are more frequent than elections");
 }
 
-/// With a round of heartbeats, the question crosses the distance four times. A follower that can't state its term, as
-/// beside an earlier release, is the control.
+/// With a round of heartbeats, the question crosses the distance four times.
 #[tokio::test(crate = "virtual_time")]
 async fn a_follower_far_from_the_leader_answers_absent_after_one_round_trip() {
     let cluster = Cluster::start_apart(3, ONE_WAY, far).await;
-    let (leader, follower) = (cluster.leader().await, cluster.follower().await);
+    let follower = cluster.follower().await;
     let unknown = Multihash::of(HashCode::Blake3, b"nobody put this");
     let timed_read = async || {
         let begun = Instant::now();
@@ -36,8 +35,7 @@ async fn a_follower_far_from_the_leader_answers_absent_after_one_round_trip() {
     };
     // The first read waits for the term's first commit.
     timeout(PATIENCE, async { while 4 * ONE_WAY <= timed_read().await {} }).await.expect("a read without a round");
-    cluster.versions.set(follower, leader, Some(1));
-    assert!(4 * ONE_WAY <= timed_read().await);
+    assert!((2 * ONE_WAY..4 * ONE_WAY).contains(&timed_read().await));
     cluster.stop().await;
 }
 

@@ -22,24 +22,6 @@ async fn a_burst_of_inlined_blocks_on_a_slow_link_causes_no_election() {
     cluster.stop().await;
 }
 
-/// The negative control: wire version 9 has no parts.
-#[tokio::test(crate = "virtual_time")]
-async fn the_same_burst_in_whole_frames_deposes_the_leader() {
-    let cluster = Cluster::start_slow(3, MBIT, calm).await;
-    cluster.level().await;
-    for node in cluster.ids() {
-        cluster.ids().for_each(|peer| cluster.versions.set(node, peer, Some(9)));
-    }
-    let (leader, follower) = (cluster.leader().await, cluster.follower().await);
-    let deposed = eventually("the leader steps down", PATIENCE, || (!cluster.node(leader).is_leader()).then_some(()));
-    tokio::select! {
-        biased;
-        () = deposed => {}
-        _ = burst(&cluster, follower) => panic!("the burst is too small to delay heartbeats"),
-    }
-    cluster.stop().await;
-}
-
 #[tokio::test(crate = "virtual_time")]
 async fn a_reference_gets_its_time_although_recording_it_takes_over_three_seconds() {
     let cluster = Cluster::start_apart(3, Duration::from_millis(600), distant).await;

@@ -5,7 +5,7 @@ use core::time::Duration;
 use blockraft_catalog::GraphCommand;
 use tracing::debug;
 
-use crate::host::{Host, KeeperError, read};
+use crate::host::{Host, KeeperError, Rows, read};
 
 /// Ends when the index is complete.
 pub(crate) async fn backfill(host: &dyn Host) {
@@ -24,8 +24,7 @@ pub(crate) async fn backfill(host: &dyn Host) {
 /// Returns the time until the next step, if one is needed.
 async fn step(host: &dyn Host) -> Result<Option<Duration>, KeeperError> {
     let begun = host.now();
-    let (knows_upkeep, step) = read(host, |rows| Ok((rows.knows_upkeep()?.value, rows.next_index_step()?))).await?;
-    let Some(step) = step else { return Ok((!knows_upkeep).then_some(LOOK)) };
+    let Some(step) = read(host, Rows::next_index_step).await? else { return Ok(None) };
     host.commit(GraphCommand::Request(step)).await?;
     Ok(Some(PAUSE_PER_STEP * host.now().saturating_sub(begun)))
 }
@@ -34,3 +33,41 @@ const LOOK: Duration = Duration::from_secs(1);
 
 /// The pause as a multiple of the last step's time. Meanwhile clients write, and slower members catch up.
 const PAUSE_PER_STEP: u32 = 3;
+
+#[cfg(test)]
+mod tests {
+    use blockraft_blocks::{Codec, HashCode, Multihash};
+    use blockraft_catalog::{ClusterVersion, GraphCommand, Label, Notes, PinMode, PinQuery, RequestCommand, Vertex};
+    use futures::FutureExt;
+
+    use super::backfill;
+    use crate::host::Replica;
+    use crate::quota_tests::Member;
+
+    #[test]
+    fn the_pins_from_before_an_upgrade_are_indexed() {
+        let member = Member::empty();
+        let root = Vertex { multihash: Multihash::of(HashCode::Blake3, b"root"), codec: Codec::RAW };
+        for number in 0..PINS {
+            let name = Label::new(number.to_string()).unwrap();
+            member.apply(GraphCommand::OpenPin { root, mode: PinMode::Recursive, name, notes: Notes::default() });
+        }
+        member.apply(RequestCommand::RaiseVersion(ClusterVersion::NEWEST));
+        let count = || member.rows().count_pins(None, &PinQuery::default()).unwrap().value;
+        assert_eq!(count(), None);
+        backfill(&member).now_or_never().unwrap();
+        assert_eq!(count(), Some(PINS));
+    }
+
+    #[cfg(seeded_bugs)]
+    #[test]
+    fn an_index_without_the_older_pins_is_noticed() {
+        blockraft_catalog::planted::choose(Some("OlderPinsNotIndexed"));
+        let noticed = std::panic::catch_unwind(the_pins_from_before_an_upgrade_are_indexed);
+        blockraft_catalog::planted::choose(None);
+        assert!(noticed.is_err());
+    }
+
+    /// More than one step indexes.
+    const PINS: u64 = 1_100;
+}

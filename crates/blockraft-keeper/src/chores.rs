@@ -3,9 +3,7 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_catalog::{
-    ClusterVersion, GradualPin, GraphCommand, GraphOutcome, Label, PinId, PinPhase, PinRoot, RequestCommand,
-};
+use blockraft_catalog::{GradualPin, GraphCommand, GraphOutcome, Label, PinId, PinPhase, PinRoot, RequestCommand};
 use tracing::info;
 
 use crate::host::{Filled, Host, KeeperError, Rows, read};
@@ -83,8 +81,7 @@ impl Chore {
     }
 
     pub(crate) async fn turn(self, host: &Arc<dyn Host>, id: PinId, memory: &mut Memory) -> Result<Next, KeeperError> {
-        let (pin, knows_requests) =
-            read(&**host, move |rows| Ok((rows.gradual_pin(&id)?.value, rows.knows_requests()?.value))).await?;
+        let pin = read(&**host, move |rows| rows.gradual_pin(&id)).await?.value;
         let Some(pin) = pin.filter(|pin| self.is_needed_by(pin)) else { return Ok(Next::Done) };
         memory.progress.note(&pin, host.now());
         match self {
@@ -94,7 +91,6 @@ impl Chore {
                 None => Ok(Next::Done),
             },
             Self::Release => release(&**host, id).await,
-            Self::Convert | Self::DropLeftover if !knows_requests => Ok(Next::Stuck(LOOK)),
             Self::Measure => measure(host, id, LOOK).await,
             Self::MeasureLarge => measure(host, id, Duration::MAX).await,
             Self::Convert => {
@@ -146,23 +142,15 @@ async fn fill(host: &dyn Host, id: PinId, pin: GradualPin, memory: &mut Memory) 
 /// # Errors
 /// The call may be repeated after any error.
 pub async fn finish_replacement(host: &dyn Host, old: PinId, new: PinId) -> Result<(), KeeperError> {
-    let (chain, is_complete, knows_requests, knows_upkeep) = read(host, move |rows| {
+    let (chain, is_complete) = read(host, move |rows| {
         let is_complete = rows.gradual_pin(&new)?.value.is_some_and(|pin| pin.phase == PinPhase::Complete);
-        Ok((rows.replaced_pins(old, new)?, is_complete, rows.knows_requests()?.value, rows.knows_upkeep()?.value))
+        Ok((rows.replaced_pins(old, new)?, is_complete))
     })
     .await?;
     if chain.is_empty() || !is_complete {
         return Ok(());
     }
-    if knows_upkeep {
-        return host.commit(GraphCommand::Request(RequestCommand::FinishReplacement { old, new })).await.map(drop);
-    }
-    // The oldest first, so that the rest is found after a failure.
-    for old in chain.into_iter().rev() {
-        let replace = GraphCommand::Request(RequestCommand::ReplacePin { old, new });
-        host.commit(if knows_requests { replace } else { GraphCommand::ReleasePin { pin: old } }).await?;
-    }
-    Ok(())
+    host.commit(GraphCommand::Request(RequestCommand::FinishReplacement { old, new })).await.map(drop)
 }
 
 async fn release(host: &dyn Host, pin: PinId) -> Result<Next, KeeperError> {
@@ -204,7 +192,8 @@ async fn drop_leftover(host: &dyn Host, id: PinId, pin: &GradualPin, memory: &Me
     host.commit(GraphCommand::ReleasePin { pin: id }).await.map(|_| Next::Done)
 }
 
-/// Merges an interim pin into the pin that it was to renew. Without that pin, it may be the only one, and stays.
+/// Merges an interim pin, which releases up to 0.7.0 could leave behind, into the pin that it was to renew. Without that
+/// pin, it may be the only one, and stays.
 async fn drop_interim(
     host: &dyn Host,
     id: PinId,
@@ -212,14 +201,10 @@ async fn drop_interim(
     original: PinId,
     memory: &Memory,
 ) -> Result<Next, KeeperError> {
-    let (pin, version) =
-        read(host, move |rows| Ok((rows.gradual_pin(&original)?.value, rows.cluster_version()?.value))).await?;
+    let pin = read(host, move |rows| rows.gradual_pin(&original)).await?.value;
     let is_alike = |pin: &GradualPin| (&pin.owner, pin.root, pin.mode) == (&interim.owner, interim.root, interim.mode);
     let Some(pin) = pin.filter(is_alike) else { return Ok(Next::Done) };
-    if version < ClusterVersion::Hosting
-        || pin.phase != PinPhase::Complete
-        || memory.progress.standstill(host.now()) < LEFTOVER_TIME
-    {
+    if pin.phase != PinPhase::Complete || memory.progress.standstill(host.now()) < LEFTOVER_TIME {
         return Ok(Next::Stuck(LOOK));
     }
     host.commit(GraphCommand::Request(RequestCommand::ReplacePin { old: id, new: original })).await.map(|_| Next::Done)

@@ -101,7 +101,7 @@ pub(crate) async fn expire(host: &dyn ClockHost, seen: &mut Option<(Position, Du
 /// The first pins that may expire within `times`: none while expiry is paused.
 ///
 /// The setting comes from the same catalog as the pins, so it holds from the first moment of a restored cluster. Voters
-/// then report no clocks either, so a majority of them also stops a leader of release 0.3.0, which ignores the setting.
+/// then report no clocks either.
 fn due_pins(rows: &Rows, times: RangeInclusive<u64>, limit: usize) -> Result<Vec<(u64, PinId)>, RowError> {
     let due = rows.expiring(times, limit)?;
     Ok(if due.is_empty() || rows.is_expiry_paused()?.value { Vec::new() } else { due })

@@ -7,6 +7,7 @@
 //! - [`Guard`] prevents garbage collection of blocks that incomplete pins still need.
 //!
 //! A task may act on stale state. This is safe because the catalog validates each command when it applies it.
+//! The tasks never check the cluster version: start them once the catalog has the newest one.
 
 mod agenda;
 mod backfill;

@@ -23,25 +23,30 @@ use crate::expiry::{ClockHost, expire, report};
 use crate::host::{Filled, Host, KeeperError, Replica, Rows};
 use crate::refunds::sweep;
 
-/// A member with the block 1. Each block has as many bytes as its number says.
-struct Member {
+/// A member, mostly with the block 1. Each block has as many bytes as its number says.
+pub(crate) struct Member {
     catalog: Mutex<Catalog<Arc<dyn Table>>>,
     rows: Rows,
     now: Mutex<Duration>,
 }
 
 impl Member {
-    fn with_quota(quota: u64) -> Arc<Self> {
+    /// A member with an empty catalog, whose cluster version was never raised.
+    pub(crate) fn empty() -> Self {
         let table: Arc<dyn Table> = Arc::new(MemoryTable::new());
         let catalog = Catalog::open(table, GroupId(0), ChainDigest::from_bytes([7; 16])).unwrap();
-        let member = Self { rows: catalog.reader(), catalog: Mutex::new(catalog), now: Mutex::default() };
+        Self { rows: catalog.reader(), catalog: Mutex::new(catalog), now: Mutex::default() }
+    }
+
+    fn with_quota(quota: u64) -> Arc<Self> {
+        let member = Self::empty();
         member.apply(RequestCommand::RaiseVersion(ClusterVersion::Upkeep));
         member.apply(Command::Put { multihash: name(1), length: 1, inline: None });
         member.set_quota(quota);
         Arc::new(member)
     }
 
-    fn apply(&self, command: impl Into<AnyCommand>) -> Option<GraphOutcome> {
+    pub(crate) fn apply(&self, command: impl Into<AnyCommand>) -> Option<GraphOutcome> {
         let (mut catalog, mut batch) = (self.catalog.lock(), BatchBuilder::new(BatchLimits::default()));
         batch.push_any(AnyRequest { turn: None, command: command.into() }).unwrap();
         let (state, body) = (catalog.state(), batch.finish());

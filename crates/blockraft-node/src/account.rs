@@ -285,19 +285,15 @@ impl OwnerAccount {
         if *is_refunded {
             return Err(ChargeError::Stopping);
         }
-        let (own, session) = if shared.releases.knows_hosting() {
-            (&shared.upload_session, Some(self.node.own_session(&shared.upload_session).await?.session()))
-        } else {
-            (&shared.put_session, None)
-        };
+        let session = self.node.own_session(&shared.upload_session).await?.session();
         let mut through = None;
         let admitted = async {
             self.charge(&sizes, session, &mut through).await?;
             // Only blocks that fit in the quota may cause a deletion.
-            if session.is_some() { self.limit_waste().await } else { Ok(()) }
+            self.limit_waste().await
         };
         let written = match admitted.await {
-            Ok(()) => Ok(self.node.put_in_own_session(own, blocks).await),
+            Ok(()) => Ok(self.node.put_in_own_session(&shared.upload_session, blocks).await),
             Err(error) => Err(error),
         };
         let results = written.as_deref().unwrap_or_default();
@@ -387,25 +383,23 @@ impl OwnerAccount {
     async fn charge(
         &self,
         sizes: &[(Multihash, u32)],
-        session: Option<SessionId>,
+        session: SessionId,
         through: &mut Option<LogIndex>,
     ) -> Result<(), ChargeError> {
         for blocks in Vec::from_iter(Uploads::lists(sizes)) {
-            let charge = match session {
-                Some(session) => {
-                    let parity = u64::from(self.ends_with_pin.load(Ordering::Relaxed));
-                    let upload = *self.upload.lock().get_or_insert_with(|| (runtime::random() << 1) | parity);
-                    let mut names = self.names.lock();
-                    if names.len() <= NAMES_MAX {
-                        names.extend(blocks.as_slice().iter().map(|(name, _)| *name));
-                    }
-                    OwnerChange::Upload { upload, session, blocks }
-                }
-                None => OwnerChange::Charge(blocks),
-            };
-            *through = Some(self.change(charge).await?);
+            let parity = u64::from(self.ends_with_pin.load(Ordering::Relaxed));
+            let upload = *self.upload.lock().get_or_insert_with(|| (runtime::random() << 1) | parity);
+            self.remember(&blocks);
+            *through = Some(self.change(OwnerChange::Upload { upload, session, blocks }).await?);
         }
         Ok(())
+    }
+
+    fn remember(&self, charged: &Uploads) {
+        let mut names = self.names.lock();
+        if names.len() <= NAMES_MAX {
+            names.extend(charged.as_slice().iter().map(|(name, _)| *name));
+        }
     }
 }
 

@@ -112,7 +112,7 @@ error_kinds! {
     }
     OrderError {
         Self::NameTaken(_) | Self::KeyTaken | Self::TooMuchMeta => Invalid,
-        Self::OtherMeta(_) | Self::BeingReplaced(_) => Conflict,
+        Self::OtherMeta(_) => Conflict,
         Self::Fetch(error) => error.kind(),
         Self::Pin(error) => error.kind(),
         Self::Read(error) => error.kind(),
@@ -127,13 +127,11 @@ error_kinds! {
         Self::Incomplete { .. } => MissingBlock,
         Self::TooLarge | Self::Links { .. } | Self::Options { .. } => Invalid,
         Self::TooManyCodecs | Self::OtherNotes | Self::PinnedRecursively | Self::NoSuccessor | Self::Kept => Conflict,
-        Self::MemberTooOld { .. } | Self::WideBlock { .. } | Self::NewCodec { .. } => Unsupported,
         Self::Gone { .. } => NotFound,
         Self::OverQuota => QuotaExceeded,
         Self::OwnerAbsent | Self::NotAllowed => Forbidden,
         Self::Write(error) => error.kind(),
         Self::Read(error) => error.kind(),
-        Self::InlineRoot(error) => error.kind(),
         Self::Import(error) => error.kind(),
     }
     PublishError {

@@ -107,7 +107,6 @@ pub mod forced_recovery;
 pub mod members;
 pub mod node;
 pub mod parts;
-mod renamed;
 #[doc(hidden)]
 pub mod request_record;
 #[doc(hidden)]
@@ -166,11 +165,7 @@ pub use blockraft_member::config::{Identity, NodeConfig, NodeLimits, Origin};
 pub use blockraft_member::consistency::Consistency;
 pub use blockraft_member::start_error::StartError;
 pub use blockraft_member::write_error::{Obstacle, WriteError};
-pub use blockraft_member::{
-    assembly, batch_course, config, consistency, freshness, gate, high_water, inline_pending, lost_tail, machine,
-    payload, read_course, replay, rollback_check, snapshot, start_error, write_error,
-};
-pub use blockraft_peers::{HeardStarts, heard_starts};
+pub use blockraft_peers::HeardStarts;
 pub use blockraft_transport::CertificateEnds;
 pub use blockraft_wire::client::ClusterTime;
 pub use blockraft_wire::client::graph::{PinExtent, Sweep};
@@ -188,7 +183,7 @@ pub use gc::collection::Survey;
 pub use gc::collection_policy::{CollectionMode, CollectionPolicy};
 pub use gc::import::{Import, ImportError};
 pub use gc::scoped_import::ScopedImport;
-pub use gc::{collection, collection_policy, import, import_watch};
+pub use gc::sweep::{CollectError, Collected};
 pub use kinds::error_kind;
 pub use members::{MembersError, MembersObstacle, MembersOutcome, NewMember};
 pub use node::Node;
@@ -196,23 +191,19 @@ pub use owners::OwnerError;
 pub use parts::Parts;
 #[doc(hidden)]
 pub use peers::cluster_health::ClusterHealth;
+pub use pins::attempt::Pinning;
 pub use pins::gradual_pins::{OpenedPin, PinProgress, ReleaseProgress};
-pub use pins::graph::{CollectError, Collected, LinkError, PinError};
-pub use pins::linking::Pinning;
+pub use pins::graph::{LinkError, PinError};
 pub use pins::listing::Covering;
-pub use pins::named_pins::{PinSummaries, PinSummary};
 pub use pins::options::ORDER_NOTE;
 pub use pins::order::{Order, OrderError};
 pub use pins::orders::PinState;
 pub use pins::pin_info::PinInfo;
 pub use pins::pin_set::PinSet;
 pub use pins::references::{Publication, PublishError, ReferenceError};
-pub use pins::{gradual_pins, graph, linking, named_pins, references};
 pub use plane::exchange_frame::WIRE_VERSIONS;
 pub use read::batch::ReadBatch;
-pub use read::read_error;
 pub use read::read_error::ReadError;
-pub use renamed::{attendance, recall, told, witness, witness_format};
 pub use scrub::checkpoint::ScrubCheckpoint;
 pub use scrub::control::{ScrubRun, ScrubStep};
 pub use scrub::file_check::FileCheck;
@@ -224,10 +215,6 @@ pub use tasks::TaskWatch;
 pub use upload::{Upload, UploadKind};
 pub use write::session::Session;
 pub use write::verifier::Verifier;
-pub use write::{session, verifier};
-
-/// The released name of [`ReadBatch`].
-pub use read::batch::ReadBatch as Batch;
 
 #[cfg(test)]
 extern crate self as blockraft_node;

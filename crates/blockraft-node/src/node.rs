@@ -31,7 +31,6 @@ use crate::driver::{NodeDriver, NodeRequests};
 use crate::dump::open::OpenDumps;
 use crate::gc::collection_policy::Collection;
 use crate::gc::import_watch::Leases;
-use crate::gc::paused_imports::PausedImports;
 use crate::peers::cluster_health::ClusterHealth;
 use crate::peers::reports::ReportMail;
 use crate::plane::block_writes::{close_at_stop, write_at_stop};
@@ -80,7 +79,6 @@ pub(crate) struct Shared {
     /// Places for blocks that are held in memory to read their links.
     pub(crate) link_reads: Semaphore,
     pub(crate) memory_budget: MemoryBudget,
-    pub(crate) paused_imports: PausedImports,
     pub(crate) leases: Arc<Leases>,
     pub(crate) dumps: OpenDumps,
     pub(crate) readings: Arc<Readings>,

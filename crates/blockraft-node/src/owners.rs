@@ -32,7 +32,7 @@ pub enum OwnerError {
         "an owner has at most {GRANTS_MAX} references, none below blockraft/, and keeps the right to share until its pins with names that begin with public/ are removed"
     )]
     Rights,
-    /// The write isn't known to have happened. All members need release 0.3.0.
+    /// The write isn't known to have happened.
     #[error(transparent)]
     Write(#[from] WriteError),
 }

@@ -1,19 +1,16 @@
 //! Pins and references. Only this folder tells immediate pins from gradual pins.
 
 pub(crate) mod attempt;
-pub(crate) mod beside_old;
-pub(crate) mod cover;
 pub(crate) mod editing;
-pub mod gradual_pins;
-pub mod graph;
+pub(crate) mod gradual_pins;
+pub(crate) mod graph;
 pub(crate) mod inline_roots;
 pub(crate) mod keeper;
 pub(crate) mod leaf;
 pub(crate) mod lifetimes;
 pub(crate) mod link_walk;
-pub mod linking;
+pub(crate) mod linking;
 pub(crate) mod listing;
-pub mod named_pins;
 pub(crate) mod options;
 pub(crate) mod order;
 pub(crate) mod orders;
@@ -21,7 +18,7 @@ pub(crate) mod pin_info;
 pub(crate) mod pin_set;
 pub(crate) mod placing;
 pub(crate) mod reference_times;
-pub mod references;
+pub(crate) mod references;
 pub(crate) mod replacing;
 pub(crate) mod scope;
 pub(crate) mod search;

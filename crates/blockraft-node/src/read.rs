@@ -4,6 +4,6 @@ pub(crate) mod batch;
 mod cold;
 pub(crate) mod disk_stall;
 mod local_copy;
-pub mod read_error;
+pub(crate) mod read_error;
 pub(crate) mod reader;
 pub(crate) mod uptime;

@@ -43,7 +43,6 @@ use crate::dump::open::OpenDumps;
 use crate::gc::collection::Collector;
 use crate::gc::collection_policy::Collection;
 use crate::gc::import_watch::{Leases, watch_imports};
-use crate::gc::paused_imports::PausedImports;
 use crate::gc::renewals::{RENEWALS_MAX, renew_blocks};
 use crate::node::{Node, Shared};
 use crate::parts::Parts;
@@ -349,7 +348,6 @@ impl Wiring {
             driver: driver.clone(),
             reader: reader.clone(),
             writer: writer.clone(),
-            releases: Arc::clone(&releases),
         };
         let batch_limits = write_batch::limits(&limits);
         // Not among the tasks that are aborted: this task ends with the writer, after answering the waiting commands.
@@ -410,7 +408,6 @@ impl Wiring {
             collection,
             link_reads: Semaphore::new(LINK_READS_MAX),
             memory_budget: blockraft_files::MemoryBudget::new(usize::MAX),
-            paused_imports: PausedImports::default(),
             folders_inbox: crate::folders::inbox::Inbox::default(),
             folders_turn: Arc::default(),
             charging: Default::default(),

@@ -21,6 +21,6 @@ pub(crate) mod once;
 pub(crate) mod put_timer;
 pub(crate) mod register;
 pub(crate) mod rounds;
-pub mod session;
-pub mod verifier;
+pub(crate) mod session;
+pub(crate) mod verifier;
 pub(crate) mod writer;

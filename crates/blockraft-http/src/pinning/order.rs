@@ -85,12 +85,6 @@ fn refusal_of(error: OrderError, cid: &Cid) -> Refusal {
         OrderError::OtherMeta(pin) => Refusal::bad_request(format!(
             "{cid} is pinned under this name with other `meta`: post to /pins/{pin} to replace that pin, or choose another name"
         )),
-        OrderError::BeingReplaced(successor) => {
-            let advice = format!("delete /pins/{successor}, or post this request there");
-            let details =
-                format!("this pin will be removed once its replacement is complete; to keep the pin, {advice}");
-            Refusal::new(StatusCode::CONFLICT, details)
-        }
         OrderError::Pin(PinError::Gone { .. }) => Refusal::new(StatusCode::NOT_FOUND, error.to_string()),
         OrderError::Pin(PinError::OverQuota) => Refusal::new(StatusCode::INSUFFICIENT_STORAGE, error.to_string()),
         OrderError::Pin(PinError::NotAllowed | PinError::OwnerAbsent) => {

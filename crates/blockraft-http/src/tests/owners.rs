@@ -1,7 +1,7 @@
 //! Owners: their tokens, their pins and their quotas.
 
 use blockraft_blocks::{Block, Codec, HashCode};
-use blockraft_catalog::{ClusterVersion, Label, ReferenceChange};
+use blockraft_catalog::{Label, ReferenceChange};
 use blockraft_node::{Account, Consistency, Node, Owner, OwnerError, OwnerUpdate};
 use bytes::Bytes;
 use futures::FutureExt;
@@ -101,7 +101,6 @@ async fn room_returns_after_an_unpin_and_the_usage_outlasts_a_token() {
 #[tokio::test]
 async fn a_refused_upload_costs_no_quota_and_keeps_earlier_uploads() {
     let site = Site::new().await;
-    site.access.node.require_version(ClusterVersion::Hosting).await.unwrap();
     let alice = User::new(&site, "alice", quota(2_000)).await;
     read(&alice.call("block/put", &[0, 0]).await, 200);
     let file = Vec::from_iter((0..3_000_u16).flat_map(u16::to_be_bytes));
@@ -116,7 +115,6 @@ async fn a_refused_upload_costs_no_quota_and_keeps_earlier_uploads() {
 #[tokio::test]
 async fn a_dropped_request_is_refunded_except_for_its_acknowledged_blocks() {
     let site = Site::new().await;
-    site.access.node.require_version(ClusterVersion::Hosting).await.unwrap();
     let alice = User::new(&site, "alice", quota(100)).await;
     let account = Account::of_owner(&site.access.node, "alice".parse().unwrap());
     let put = |text: &'static str| account.put_many(vec![Block::hash(HashCode::default(), Bytes::from(text))]);
@@ -132,7 +130,6 @@ async fn a_dropped_request_is_refunded_except_for_its_acknowledged_blocks() {
 #[tokio::test]
 async fn the_oldest_garbage_is_deleted_unless_somebody_else_has_stored_it() {
     let site = Site::new().await;
-    site.access.node.require_version(ClusterVersion::Hosting).await.unwrap();
     let (alice, bob) = (User::new(&site, "alice", quota(10)).await, User::new(&site, "bob", quota(10)).await);
     let texts = Vec::from_iter((0..12).map(|number| format!("{number:10}")));
     let blocks = Vec::from_iter(texts.iter().map(|text| Block::hash(HashCode::default(), Bytes::from(text.clone()))));
@@ -169,7 +166,6 @@ async fn garbage_behind_a_foreign_import_refuses_no_upload_and_a_refused_upload_
     let (trace, _traced) = Trace::at(Level::INFO);
     let site = Site::new().await;
     let (node, owner) = (&site.access.node, "alice".parse::<Owner>().unwrap());
-    node.require_version(ClusterVersion::Hosting).await.unwrap();
     let (alice, import) = (User::new(&site, "alice", quota(10)).await, node.open_import().await.unwrap());
     for number in 0..7 {
         leave_garbage(&alice, number).await;
@@ -223,7 +219,6 @@ async fn a_refused_pin_gives_the_size_of_its_dag() {
 async fn the_gc_of_an_owner_deletes_only_the_unpinned_uploads_that_it_alone_has_stored() {
     let site = Site::new().await;
     let node = &site.access.node;
-    node.require_version(ClusterVersion::Hosting).await.unwrap();
     let (alice, bob) = (User::new(&site, "alice", quota(20)).await, User::new(&site, "bob", quota(20)).await);
     let texts = ["lost", "pins", "both", "ours", "bobs", "none"];
     let blocks = texts.map(|text| Block::hash(HashCode::default(), Bytes::from(text)));

@@ -1,7 +1,6 @@
 //! Lists of pins from the index: the rows of the web page, and deep pages of `/pins`.
 
 use blockraft_blocks::Codec;
-use blockraft_catalog::ClusterVersion;
 use serde_json::{Value, json};
 
 use crate::tests::pinning::{get, order, send};
@@ -10,7 +9,6 @@ use crate::tests::site::Site;
 #[tokio::test]
 async fn pins_are_paged_counted_searched_and_removed_one_by_one() {
     let site = Site::new().await;
-    site.access.node.require_version(ClusterVersion::Upkeep).await.unwrap();
     let cid = site.add_block(Codec::RAW, "kept").await.to_string();
     let mut orders = Vec::new();
     for number in 0..51 {

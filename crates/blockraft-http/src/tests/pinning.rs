@@ -1,11 +1,10 @@
 //! The Pinning Service API over real sockets.
 
-#![expect(deprecated, reason = "these tests also cover the released ways to pin")]
-
 use std::collections::BTreeSet;
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
-use blockraft_catalog::{Label, Notes, PinMode, Vertex};
+use blockraft_catalog::{GraphCommand, GraphOutcome, Label, Notes, PinId, PinMode, Vertex};
+use blockraft_node::PinOptions;
 use blockraft_transport::Network;
 use serde_json::{Value, json};
 use tokio::net::TcpStream;
@@ -17,6 +16,15 @@ use crate::tests::machine::Machine;
 use crate::tests::secure::{Secure, token};
 use crate::tests::settle::WATCHDOG;
 use crate::tests::site::Site;
+
+/// Opens a pin by the command of release 0.1.0, which records no time.
+pub(super) async fn open_old_pin(site: &Site, root: &Cid, name: Label, notes: Notes) -> PinId {
+    let command = GraphCommand::OpenPin { root: Vertex::of(root).unwrap(), mode: PinMode::Recursive, name, notes };
+    match site.access.node.submit(None, command.into()).await.unwrap().graph {
+        Some(GraphOutcome::PinOpened { pin }) => pin,
+        other => panic!("{other:?}"),
+    }
+}
 
 pub(super) async fn send(site: &Site, method: &str, target: &str, body: &Value) -> Answer {
     let stream = TcpStream::connect(site.api).await.unwrap();
@@ -85,11 +93,10 @@ async fn a_pin_is_ordered_told_listed_and_removed() {
     assert!(read(&conflict, 400)["error"]["details"].as_str().unwrap().contains(id));
 
     // The pin is one of the cluster.
-    let root = Vertex::of(&file.cid).unwrap();
-    assert_eq!(site.access.node.named_pins_of(root).await.unwrap().len(), 1);
+    assert_eq!(site.access.node.pin_set().of(&file.cid).await.unwrap().len(), 1);
     let removed = send(&site, "DELETE", &format!("/pins/{id}"), &Value::Null).await;
     assert_eq!((removed.status, removed.text()), (202, ""));
-    assert!(site.access.node.named_pins_of(root).await.unwrap().is_empty());
+    assert!(site.access.node.pin_set().of(&file.cid).await.unwrap().is_empty());
     for method in ["GET", "DELETE"] {
         let gone = send(&site, method, &format!("/pins/{id}"), &Value::Null).await;
         assert_eq!(read(&gone, 404)["error"]["reason"], "NOT_FOUND");
@@ -264,12 +271,11 @@ async fn cids_come_back_as_they_were_and_pins_of_other_commands_are_listed() {
     for (cid, name) in [(&v0, "v0"), (&v1, "v1")] {
         assert_eq!(order(&site, json!({ "cid": cid.to_string(), "name": name })).await["pin"]["cid"], cid.to_string());
     }
-    let raw = Vertex::of(&site.add_block(Codec::RAW, "x").await).unwrap();
-    site.access.node.pin_named(raw, PinMode::Recursive, Label::new("other").unwrap(), WATCHDOG).await.unwrap();
+    let raw = site.add_block(Codec::RAW, "x").await;
+    site.access.node.pin_set().add(&raw, &PinOptions::default().named("other")).await.unwrap();
     assert_eq!(names(&site, "name=other&after=2020-01-01T00:00:00Z").await.1, 1);
-    // The command of earlier releases records no time.
-    let opened = site.access.node.open_pin(raw, PinMode::Recursive, Label::new("older").unwrap(), Notes::default());
-    site.access.node.pin_set().fill(opened.await.unwrap().pin).await.unwrap();
+    let older = open_old_pin(&site, &raw, Label::new("older").unwrap(), Notes::default()).await;
+    site.access.node.pin_set().fill(older).await.unwrap();
     let listed = get(&site, "/pins").await["results"][3].clone();
     assert_eq!(listed["pin"]["name"], "older");
     assert!(listed["created"].as_str().unwrap().starts_with("1970-01-01T"));
@@ -400,15 +406,15 @@ fn address_of(pin: &Value) -> String {
 async fn an_order_without_a_name_leaves_the_pin_of_the_operator_alone() {
     let site = Site::new().await;
     let cid = site.add_block(Codec::RAW, "x").await;
-    let (node, root) = (&site.access.node, Vertex::of(&cid).unwrap());
-    let own = node.open_pin(root, PinMode::Recursive, Label::default(), Notes::default()).await.unwrap().pin;
-    node.advance_pin(own, WATCHDOG).await.unwrap();
+    let pins = site.access.node.pin_set();
+    pins.add(&cid, &PinOptions::default()).await.unwrap();
+    let own = pins.of(&cid).await.unwrap().remove(0).id.unwrap();
     let ordered = order(&site, json!({ "cid": cid.to_string() })).await;
     assert!(ordered["pin"]["name"].is_null());
     assert_eq!(get(&site, "/pins?status=queued,pinning,pinned").await["count"], 1);
     assert_eq!(send(&site, "DELETE", &address_of(&ordered), &Value::Null).await.status, 202);
     assert_eq!(send(&site, "DELETE", &format!("/pins/{own}"), &Value::Null).await.status, 404);
-    assert!(node.gradual_pins_of(root).await.unwrap().iter().any(|(id, _)| *id == own));
+    assert!(pins.of(&cid).await.unwrap().iter().any(|pin| pin.id == Some(own)));
 }
 
 #[tokio::test]
@@ -441,7 +447,6 @@ async fn an_order_of_a_malformed_block_is_listed_as_failed() {
 #[tokio::test]
 async fn a_pin_that_is_ordered_again_outlasts_its_replacement() {
     let site = Site::new().await;
-    site.access.node.require_version(blockraft_catalog::ClusterVersion::Upkeep).await.unwrap();
     let first = json!({ "cid": site.add_block(Codec::RAW, "old").await.to_string() });
     let second = json!({ "cid": Block::hash(HashCode::Sha2_256, "later").cid(Codec::RAW).to_string() });
     let old = address_of(&order(&site, first.clone()).await);

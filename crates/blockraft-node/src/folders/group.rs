@@ -27,9 +27,6 @@ pub(crate) fn submit<'a>(
     payer: Option<&'a dyn BlockAccess>,
 ) -> BoxFuture<'a, Fate> {
     Box::pin(async move {
-        if !node.shared.releases.knows_upkeep() {
-            return Fate::Halted(Halt::Deferred);
-        }
         let links = if let Edit::Change(change) = &edit
             && let Some(content) = change.content()
         {

@@ -113,9 +113,8 @@ impl Node {
     /// Opens an import for changes of the mutable folders.
     ///
     /// # Errors
-    /// See [`FoldersError`]. [`WriteError::MemberTooOld`] until all members run release 0.2.0.
+    /// See [`FoldersError`].
     pub async fn open_folders(&self) -> Result<Folders, FoldersError> {
-        self.finish_upgrade().await?;
         Ok(Folders { keeping: Some(Keeping::begin(self.pin_set()).await?), ..self.folders() })
     }
 }

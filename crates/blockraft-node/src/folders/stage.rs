@@ -8,7 +8,6 @@ use async_trait::async_trait;
 use blockraft_blocks::{Block, Cid, Multihash, PutOutcome};
 use blockraft_catalog::Vertex;
 use blockraft_files::{AccessError, BlockAccess};
-use blockraft_graph::dag_jose;
 use parking_lot::Mutex;
 use thiserror::Error;
 
@@ -71,10 +70,6 @@ impl<'a> Stage<'a> {
         let (mut ahead, mut found) = (vec![Vertex::of(content)?], Vec::new());
         while let Some(vertex) = ahead.pop() {
             self.spend(0).ok().filter(|()| shared.reader.sees(&vertex.multihash))?;
-            // Only the way through a pin looks at the cluster version.
-            if vertex.codec == dag_jose::CODEC {
-                return None;
-            }
             if !vertex.is_raw() && !shared.rows.is_held_whole(&vertex).ok()?.value {
                 if shared.writer.recent_leaves.contains(&vertex) {
                     self.spend(0).ok()?;

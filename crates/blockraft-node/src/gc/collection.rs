@@ -18,7 +18,6 @@ use crate::driver::NodeDriver;
 use crate::gc::collection_policy::{Collection, CollectionMode, CollectionPolicy};
 use crate::gc::sweep::Collected;
 use crate::node::Node;
-use crate::peers::releases::Releases;
 use crate::read::read_error::ReadError;
 use crate::read::reader::Reader;
 use crate::runtime;
@@ -81,7 +80,6 @@ pub(crate) struct Collector {
     pub(crate) driver: NodeDriver,
     pub(crate) reader: Reader,
     pub(crate) writer: Writer,
-    pub(crate) releases: Arc<Releases>,
 }
 
 /// A walk through all rows.
@@ -99,8 +97,6 @@ enum Stage {
     /// The node doesn't collect, or has just begun to.
     #[default]
     New,
-    /// A member of an earlier release takes part, or isn't connected.
-    WaitsForMember,
     Walks,
     RestsUntil(Instant),
 }
@@ -186,14 +182,7 @@ impl Collector {
             Stage::RestsUntil(end) if Instant::now() < end => return Ok(()),
             Stage::RestsUntil(_) => *walk = Walk { stage: Stage::Walks, ..Walk::default() },
             Stage::Walks => {}
-            Stage::New | Stage::WaitsForMember => {
-                if let Some(member) = self.releases.without_gradual_pins() {
-                    if matches!(walk.stage, Stage::New) {
-                        warn!(member = member.0, "collection_waits_for_member");
-                        walk.stage = Stage::WaitsForMember;
-                    }
-                    return Ok(());
-                }
+            Stage::New => {
                 // From the first command on, imports are protected by the age of rows.
                 self.collect(&[], LogIndex::ZERO).await?;
                 let CollectionPolicy { grace, blocks_per_second, .. } = policy;

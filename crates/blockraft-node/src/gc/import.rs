@@ -3,8 +3,7 @@
 use core::time::Duration;
 
 use blockraft_catalog::{
-    CatalogReader, Command, EndImportOutcome, GraphOutcome, ImportHolder, KeepImportOutcome, OpenImportOutcome,
-    RequestCommand,
+    CatalogReader, Command, EndImportOutcome, GraphOutcome, ImportHolder, KeepImportOutcome, RequestCommand,
 };
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
@@ -65,7 +64,7 @@ impl Node {
     /// Opens an import as the command `turn` of a session. The caller [keeps](Self::keep_import) the import open.
     ///
     /// # Errors
-    /// See [`ImportError`]; [`WriteError::MemberTooOld`] until all members run release 0.2.0.
+    /// See [`ImportError`].
     pub async fn open_import_in(&self, turn: Turn) -> Result<ImportId, ImportError> {
         self.open_import_for(ImportHolder::Client, Some(turn)).await
     }
@@ -75,20 +74,11 @@ impl Node {
         holder: ImportHolder,
         turn: Option<Turn>,
     ) -> Result<ImportId, ImportError> {
-        match self.request(turn, RequestCommand::OpenImport(holder)).await {
-            Ok((GraphOutcome::ImportOpened { import }, _)) => return Ok(import),
-            Ok((GraphOutcome::ImportsFull, _)) => return Err(ImportError::TooMany),
-            Ok(_) => return Err(foreign_outcome().into()),
-            Err(WriteError::MemberTooOld { .. }) if turn.is_none() => {}
-            Err(error) => return Err(error.into()),
+        match self.request(turn, RequestCommand::OpenImport(holder)).await?.0 {
+            GraphOutcome::ImportOpened { import } => Ok(import),
+            GraphOutcome::ImportsFull => Err(ImportError::TooMany),
+            _ => Err(foreign_outcome().into()),
         }
-        // A repetition of this command opens a second import, which has to expire.
-        let (written, number) = self.command(Command::OpenImport).await?;
-        match OpenImportOutcome::try_from(written.outcome).map_err(WriteError::from)? {
-            OpenImportOutcome::Opened => {}
-            OpenImportOutcome::TooMany => return Err(ImportError::TooMany),
-        }
-        Ok(ImportId { opened: written.position.index, number })
     }
 
     /// The open imports of the cluster, the oldest first.

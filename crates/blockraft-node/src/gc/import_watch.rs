@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use blockraft_catalog::table::Table;
 use blockraft_catalog::{AsOf, CatalogReader, Command, ImportHolder, Imports, RequestCommand, RowError};
+use blockraft_member::import_watch::ImportWatch;
 use blockraft_member::write_error::WriteError;
 use blockraft_types::{ImportId, LogIndex, Role};
 use blockraft_wire::client::OpenImport;
@@ -16,8 +17,6 @@ use tracing::{debug, info, warn};
 use crate::driver::NodeDriver;
 use crate::runtime;
 use crate::write::writer::Writer;
-
-pub use blockraft_member::import_watch::ImportWatch;
 
 /// The time that each open import has gone without a renewal.
 #[derive(Debug)]

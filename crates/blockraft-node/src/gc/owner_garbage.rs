@@ -83,6 +83,8 @@ impl Node {
         after: Option<Multihash>,
     ) -> Result<(Sweep, Vec<Multihash>), CollectError> {
         if after.is_none() {
+            // The usage that an earlier release has recorded is converted with the cluster version.
+            self.shared.writer.wait_for_version().await?;
             let record = self.owner(owner, Consistency::Linearizable).await?.value;
             if record.is_none_or(|record| record.usage.uploaded_blocks == 0) {
                 return Ok((Sweep::default(), Vec::new()));

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::{PinId, PinMode};
+use blockraft_catalog::{CatalogReader, PinId, PinMode};
 use blockraft_keeper::KeeperError;
 use blockraft_member::consistency::Consistency;
 
@@ -36,7 +36,7 @@ impl Reader {
 
     /// The pins that were removed before this call and still hold blocks.
     pub(crate) async fn releasing_pins(&self) -> Result<Answer<Vec<PinId>>, ReadError> {
-        let position = self.look_up(Consistency::Linearizable, |rows| rows.knows_requests()).await?.position;
+        let position = self.look_up(Consistency::Linearizable, CatalogReader::cluster_version).await?.position;
         let value = self.collection.guard.releasing(self).await.map_err(|error| self.unfollowed(&error))?;
         Ok(Answer { value, position })
     }

@@ -1,12 +1,11 @@
 //! Collection on request, page by page.
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::{AsOf, CatalogReader, CollectOutcome, Command, GraphCommand, GraphOutcome, Names, RowPage};
+use blockraft_catalog::{AsOf, CatalogReader, GraphCommand, GraphOutcome, Names, RowPage};
 use blockraft_member::consistency::Consistency;
-use blockraft_member::write_error::{Obstacle, WriteError};
+use blockraft_member::write_error::WriteError;
 use blockraft_wire::client::graph::Sweep;
 use futures::future::BoxFuture;
-use futures::{StreamExt, stream};
 use thiserror::Error;
 
 use crate::answer::Answer;
@@ -60,9 +59,9 @@ impl Node {
     /// Makes unpinned blocks invisible, on a page of at most `limit` rows of the listing behind `after`.
     ///
     /// Writes go on meanwhile. **Every block that isn't pinned goes**, also a block put a moment ago. Blocks stay that
-    /// were put or found while a still open [import](Self::open_import) was open. While a member of an earlier release
-    /// takes part, or an import from before the first collection is open, or a large pin takes hold of its blocks,
-    /// nothing goes. The blocks of a small incomplete pin stay.
+    /// were put or found while a still open [import](Self::open_import) was open. While an import from before the
+    /// first collection is open, or a large pin takes hold of its blocks, nothing is deleted. The blocks of a small
+    /// incomplete pin stay.
     ///
     /// # Errors
     /// See [`CollectError`].
@@ -123,7 +122,7 @@ impl Node {
     pub(super) fn collect_page(
         &self,
         after: Option<Multihash>,
-        AsOf { position, value: mut page }: AsOf<RowPage>,
+        AsOf { position, value: page }: AsOf<RowPage>,
     ) -> BoxFuture<'_, Result<Collected, CollectError>> {
         Box::pin(async move {
             let names: Vec<Multihash> = page.rows.iter().map(|(multihash, _)| *multihash).collect();
@@ -132,52 +131,21 @@ impl Node {
             }
             let unneeded =
                 self.shared.reader.unneeded(names.into_iter().collect()).await?.ok_or(CollectError::Pinning)?;
-            page.rows.retain(|(name, _)| unneeded.contains(name));
             // A page has no more rows than a command has names. The first page makes a command in any case: imports that
             // are opened later then protect only what they find.
             let names = Names::new(Vec::from_iter(unneeded)).unwrap_or_default();
             // A block that is put again after this look stays.
             let command = GraphCommand::CollectOlder { names, before: position.index.next() };
-            match self.graph_command(command).await {
-                Ok((GraphOutcome::Collected { blocks, bytes }, _)) => {
+            match self.graph_command(command).await?.0 {
+                GraphOutcome::Collected { blocks, bytes } => {
                     Ok(Collected { blocks: blocks.into(), bytes, next: page.next })
                 }
-                Ok((GraphOutcome::CollectionHeld, _)) => {
+                GraphOutcome::CollectionHeld => {
                     let is_suspect = self.shared.reader.read_aside(CatalogReader::is_suspect).await?;
                     Err(if is_suspect { CollectError::Suspect } else { CollectError::Held })
                 }
-                Ok(_) => Err(foreign_outcome().into()),
-                Err(WriteError::MemberTooOld { .. } | WriteError::NotProposed { reason: Obstacle::Invalid, .. }) => {
-                    self.collect_singly(page).await
-                }
-                Err(error) => Err(error.into()),
+                _ => Err(foreign_outcome().into()),
             }
         })
     }
-
-    /// Collects a page by commands that all releases know.
-    async fn collect_singly(&self, page: RowPage) -> Result<Collected, CollectError> {
-        let mut collected = Collected { next: page.next, ..Collected::default() };
-        let mut under_way = stream::iter(page.rows)
-            .map(|(multihash, row)| async move {
-                let (written, _) = self.command(Command::Collect { multihash }).await?;
-                Ok::<_, WriteError>((CollectOutcome::try_from(written.outcome)?, row))
-            })
-            .buffer_unordered(SIDE_BY_SIDE_MAX);
-        while let Some(done) = under_way.next().await {
-            match done? {
-                (CollectOutcome::Collected, row) => {
-                    collected.blocks += 1;
-                    collected.bytes += u64::from(row.length);
-                }
-                (CollectOutcome::HeldByImport, _) => return Err(CollectError::Held),
-                // The block was pinned or deleted after the page was read.
-                (CollectOutcome::HeldByPin | CollectOutcome::Absent, _) => {}
-            }
-        }
-        Ok(collected)
-    }
 }
-
-/// How many blocks of a page are collected at once: as many commands ride in few entries.
-const SIDE_BY_SIDE_MAX: usize = 64;

@@ -18,7 +18,7 @@ impl Node {
     /// `options` select the pin. Tells whether there is such a pin.
     ///
     /// # Errors
-    /// See [`PinError`]. All members must run release 0.4.0.
+    /// See [`PinError`].
     pub async fn edit_pin_in(
         &self,
         turn: Option<Turn>,

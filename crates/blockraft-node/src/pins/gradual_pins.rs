@@ -6,10 +6,8 @@
 use core::time::Duration;
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::batch_version::BatchVersion;
 use blockraft_catalog::{
-    ClusterVersion, GradualPin, GraphCommand, GraphOutcome, Hold, Label, Lack, ListedPin, Missing, Notes, PinCursor,
-    PinId, PinMode, PinPage, Vertex,
+    GradualPin, GraphCommand, GraphOutcome, Hold, Lack, ListedPin, Missing, PinCursor, PinId, PinPage, Vertex,
 };
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
@@ -77,42 +75,12 @@ impl ReleaseProgress {
 }
 
 impl Node {
-    /// Carries out a command for gradual pins or references, if all members can apply the command.
+    /// Carries out a command for gradual pins or references.
     pub(crate) async fn graph_command(&self, command: GraphCommand) -> Result<(GraphOutcome, Position), WriteError> {
-        if let Some(node) = self.shared.releases.without_gradual_pins() {
-            return Err(WriteError::MemberTooOld { node });
-        }
-        if BatchVersion::of_graph(&command) == BatchVersion::Hosting {
-            Box::pin(self.require_version(ClusterVersion::Hosting)).await?;
-        }
         let done = self.shared.writer.run(command).await?;
         let position = done.settled.position;
         self.shared.reader.freshness.returned(position);
         done.graph.map(|outcome| (outcome, position)).ok_or_else(foreign_outcome)
-    }
-
-    /// Opens a gradual pin, which holds no block yet: [`advance_pin`](Self::advance_pin) does the work. The leader goes on
-    /// with a pin that stands still for a few seconds although blocks are there.
-    ///
-    /// A pin with the same root, mode and name is returned instead of a second one. Several names let several users pin
-    /// the same graph. Pins without a name are those of [`pin_with_links`](Self::pin_with_links).
-    ///
-    /// # Errors
-    /// See [`WriteError`]. [`MemberTooOld`](WriteError::MemberTooOld) names a member that must be upgraded before.
-    #[deprecated(since = "0.2.0", note = "use `pin_set().order`")]
-    pub async fn open_pin(
-        &self,
-        root: Vertex,
-        mode: PinMode,
-        name: Label,
-        notes: Notes,
-    ) -> Result<OpenedPin, WriteError> {
-        let (outcome, position) = self.graph_command(GraphCommand::OpenPin { root, mode, name, notes }).await?;
-        match outcome {
-            GraphOutcome::PinOpened { pin } => Ok(OpenedPin { pin, existed: false, position }),
-            GraphOutcome::PinExists { pin } => Ok(OpenedPin { pin, existed: true, position }),
-            _ => Err(foreign_outcome()),
-        }
     }
 
     /// Lets a pin take hold of its blocks, for about `time_max` and one step at least.

@@ -1,22 +1,18 @@
-//! Graphs of blocks: their links and immediate pins.
+//! The links of a DAG, and the errors of pinning it.
 
 use core::time::Duration;
 
-use blockraft_blocks::{Cid, Multihash};
-use blockraft_catalog::{
-    Command, Completeness, Lack, LinkOutcome, Links, Missing, Outcome, PinId, PinMode, PinOutcome, RootPage, Vertex,
-};
-use blockraft_files::InlineRootError;
+use blockraft_blocks::Cid;
+use blockraft_catalog::{Command, Completeness, Lack, LinkOutcome, Links, Missing, PinId, Vertex};
 use blockraft_graph::links::LinksError;
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
-use blockraft_types::{NodeId, Position};
+use blockraft_types::Position;
 use thiserror::Error;
 
 use crate::answer::{Answer, Written};
 use crate::charge_error::QUOTA_ADVICE;
 use crate::gc::import::ImportError;
-pub use crate::gc::sweep::{CollectError, Collected};
 use crate::node::Node;
 use crate::read::read_error::ReadError;
 
@@ -39,17 +35,16 @@ pub enum LinkError {
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum PinError {
-    /// Part of the graph is missing, so no block was pinned. Until the [upgrade](Node::finish_upgrade) to 0.2.0 is
-    /// finished, an incomplete pin may stay.
+    /// Part of the graph is missing, so no block was pinned.
     #[error("{} of the blocks to be pinned, or their links, are missing at {position}", missing.len())]
     Incomplete {
-        /// The missing blocks and links, nearest to the root first, [`MISSING_MAX`] at most. Empty if they came in the
+        /// The missing blocks and links, nearest to the root first, 1,000 at most. Empty if they came in the
         /// meantime.
         missing: Vec<Missing>,
         /// The position as of which the parts are missing.
         position: Position,
     },
-    /// The pin would cover more than [allowed](blockraft_catalog::PinLimits): pin parts of the graph.
+    /// A block has more links than the catalog [records](Links::wide): pin parts of the DAG.
     #[error("the DAG is too large for one pin; pin its parts")]
     TooLarge,
     /// A block has links and pins under [as many](blockraft_catalog::bond::CODECS_MAX) other codecs as allowed.
@@ -65,24 +60,6 @@ pub enum PinError {
         /// The reason.
         #[source]
         source: LinksError,
-    },
-    /// The graph is too large for a pin that is set at once. A gradual pin needs a member to be upgraded, or connected,
-    /// before.
-    #[error("the DAG is too large for one pin while member {node} isn't known to run a release with gradual pins")]
-    MemberTooOld {
-        /// The member.
-        node: NodeId,
-    },
-    /// A block has [more links](Links::is_wide) than earlier releases record.
-    #[error(
-        "block {} has over 10,000 links or 512 KiB of links, which needs release 0.2.0 on all members: upgrade member {node}, or start it",
-        Cid::v1(vertex.codec, vertex.multihash)
-    )]
-    WideBlock {
-        /// The block.
-        vertex: Vertex,
-        /// A member that isn't known to run release 0.2.0.
-        node: NodeId,
     },
     /// A pin with the same root, mode and name has other notes, and stays as it is.
     #[error("the pin exists with other metadata: remove the pin first, or choose another name")]
@@ -117,9 +94,6 @@ pub enum PinError {
         /// The broken limit.
         reason: String,
     },
-    /// The root is an identity CID that leads to stored blocks, and a member may run a release before 0.2.0.
-    #[error(transparent)]
-    InlineRoot(#[from] InlineRootError),
     /// The import around an upload wasn't opened.
     #[error(transparent)]
     Import(#[from] ImportError),
@@ -134,19 +108,13 @@ pub enum PinError {
         "the pin's name is reserved; an owner needs `blockraft owner set --share` for names that begin with public/"
     )]
     NotAllowed,
-    /// Earlier releases can't read the links of a dag-jose block.
-    #[error("member {node} isn't known to read the links of dag-jose: upgrade or start the member, or pin directly")]
-    NewCodec {
-        /// The member.
-        node: NodeId,
-    },
 }
 
 impl PinError {
     /// Whether the graph can't be pinned, whatever is uploaded: a block is malformed, or exceeds a limit.
     #[must_use]
     pub const fn is_unfit(&self) -> bool {
-        matches!(self, Self::Links { .. } | Self::NewCodec { .. } | Self::TooLarge | Self::TooManyCodecs)
+        matches!(self, Self::Links { .. } | Self::TooLarge | Self::TooManyCodecs)
     }
 
     /// The error of a request whose first command is committed. The leader may complete the pin later.
@@ -165,90 +133,16 @@ impl PinError {
 }
 
 impl Node {
-    /// Records the links of a block, which a recursive [pin](Self::pin) follows.
+    /// Records the links of a block, which a recursive [pin](Self::pin_set) follows.
     ///
     /// The first record stands as long as the block is visible. Raw blocks need no record. The links aren't compared
     /// with the block's bytes: the caller decodes the block, and is trusted.
     ///
     /// # Errors
-    /// See [`LinkError`]. For [wide](Links::is_wide) links, [`WriteError::MemberTooOld`] until all members run release
-    /// 0.2.0.
+    /// See [`LinkError`].
     pub async fn link(&self, parent: Vertex, links: Links) -> Result<Written, LinkError> {
-        if links.is_wide() {
-            Box::pin(self.finish_upgrade()).await?;
-        }
         let (written, _) = self.command(Command::Link { parent, links }).await?;
         linked(written)
-    }
-
-    /// Pins a block, or all blocks reachable from it, provided that all of them are present.
-    ///
-    /// Pinned blocks can't be deleted or [collected](Self::collect) until the pin is removed. Open an
-    /// [import](Self::open_import) around putting and pinning, so that no block is collected in between.
-    ///
-    /// # Errors
-    /// See [`PinError`].
-    #[deprecated(since = "0.2.0", note = "use `pin_set().add`")]
-    pub async fn pin(&self, root: Vertex, mode: PinMode) -> Result<Written, PinError> {
-        let written = self.command_once(None, Command::Pin { root, mode }).await?;
-        match PinOutcome::try_from(written.outcome).map_err(WriteError::from)? {
-            PinOutcome::Pinned | PinOutcome::AlreadyPinned => Ok(written),
-            PinOutcome::Incomplete => {
-                let since = Consistency::Confirmed { at_least: written.position };
-                let Answer { value, position } = self.reach(root, since).await?;
-                let missing = if let Completeness::Incomplete { missing } = value { missing } else { Vec::new() };
-                Err(PinError::Incomplete { missing, position })
-            }
-            PinOutcome::TooLarge => Err(PinError::TooLarge),
-            PinOutcome::TooManyCodecs => Err(PinError::TooManyCodecs),
-        }
-    }
-
-    /// Removes a pin; blocks without another pin may then be deleted or collected.
-    ///
-    /// If the pin doesn't exist, the outcome is [`Outcome::NotPinned`]. The
-    /// blocks of a large graph are given back in steps, which may go on for a while after the answer. A gradual pin with
-    /// a name stays: see [`release_pin`](Self::release_pin).
-    ///
-    /// A node that hasn't applied the cluster's first gradual pin, and can't catch up within the time of a request,
-    /// removes only the immediate pin.
-    ///
-    /// # Errors
-    /// See [`WriteError`].
-    #[deprecated(since = "0.2.0", note = "use `pin_set().remove`")]
-    pub async fn unpin(&self, root: Vertex, mode: PinMode) -> Result<Written, WriteError> {
-        let written = self.command_once(None, Command::Unpin { root, mode }).await?;
-        // A follower must apply the entry first: even the cluster's first gradual pin may be among the entries before.
-        let gradual = self.shared.reader.nameless_pins(root, mode, written.position.index).await;
-        let has_gradual_pins = || self.shared.rows.knows_gradual_pins().unwrap_or(true);
-        if gradual.is_err() && written.outcome == Outcome::Unpinned && !has_gradual_pins() {
-            // As in the first release, a node that is far behind can unpin.
-            return Ok(written);
-        }
-        // The immediate pin may be gone, and the fate of the other isn't known.
-        let gradual = gradual.map_err(|_| WriteError::Unknown { reason: "looking for a gradual pin failed" })?;
-        let mut written = written;
-        for pin in gradual {
-            let position = self.release_pin(pin, RELEASE_TIME_MAX).await?.position();
-            written = Written { outcome: Outcome::Unpinned, position };
-        }
-        Ok(written)
-    }
-
-    /// Lists pins by the multihash of their root, on a page of at most `limit` blocks with links or pins behind `after`.
-    ///
-    /// A page may be empty without being the last. Gradual pins with a name, and those that lack blocks, are in
-    /// [`all_pins`](Self::all_pins) only.
-    ///
-    /// # Errors
-    /// See [`ReadError`].
-    pub async fn pins(
-        &self,
-        after: Option<Multihash>,
-        limit: usize,
-        consistency: Consistency,
-    ) -> Result<Answer<RootPage>, ReadError> {
-        self.shared.reader.look_up(consistency, move |rows| rows.pinned_roots(after, limit)).await
     }
 
     /// Whether a recursive pin of `root` would succeed now, and otherwise the missing blocks and links.
@@ -275,7 +169,7 @@ pub(crate) fn unread(missing: &[Missing]) -> Vec<Vertex> {
 }
 
 /// Limit for the list of missing blocks and links.
-pub const MISSING_MAX: usize = 1_000;
+pub(crate) const MISSING_MAX: usize = 1_000;
 
 /// How long a request gives the blocks of a gradual pin back. The leader does the rest.
 pub(crate) const RELEASE_TIME_MAX: Duration = Duration::from_secs(2);

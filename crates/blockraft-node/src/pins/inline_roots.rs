@@ -15,11 +15,9 @@ impl PinSet {
     /// can be collected until a pin holds it: call this method before each attempt.
     ///
     /// # Errors
-    /// See [`WriteError`]. For an identity CID, [`WriteError::MemberTooOld`] until all members run release 0.2.0.
+    /// See [`WriteError`].
     pub async fn prepare_root(&self, root: &Cid) -> Result<PinRoot, WriteError> {
         if let Some(stand_in) = StandIn::of(root) {
-            // A leader of an earlier release couldn't read the links under the marked codec.
-            Box::pin(self.node.finish_upgrade()).await?;
             for written in Box::pin(self.node.put_many_once(vec![stand_in.block])).await {
                 written?;
             }

@@ -27,6 +27,13 @@ pub(crate) async fn keep_pins(shared: Weak<Shared>) {
     let Some((roles, writer)) = shared.upgrade().map(|shared| (shared.driver.roles(), shared.writer.clone())) else {
         return;
     };
+    // The tasks choose their commands by reading the catalog, which an earlier release may have left without a pin index,
+    // and with unconverted usage.
+    while let Err(error) = writer.wait_for_version().await {
+        if error == WriteError::Stopping {
+            return;
+        }
+    }
     let Some(clock) = shared.upgrade().map(|shared| Arc::new(KeeperHost::of(&shared))) else { return };
     let mut roles = runtime::task_roles(roles);
     let terms = async {

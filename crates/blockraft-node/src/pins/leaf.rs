@@ -2,7 +2,6 @@
 
 use blockraft_blocks::{Block, Cid};
 use blockraft_catalog::{GraphOutcome, PinRoot, RequestCommand};
-use blockraft_graph::dag_jose;
 use blockraft_graph::links::{LinksLimits, links};
 use blockraft_member::write_error::WriteError;
 use blockraft_wire::client::PinOptions;
@@ -22,11 +21,8 @@ impl PinSet {
     /// See [`WriteError`]. If another caller puts the same block meanwhile, the pin may be set despite an error.
     pub async fn try_put_leaf(&self, block: Block, root: &Cid, options: &PinOptions) -> Result<bool, WriteError> {
         let request = PinRoot::of(root).and_then(|root| new_pin(root, options).ok());
-        let releases = &self.node.shared.releases;
         // An owner pays before the put.
-        let applies =
-            if self.is_plain() { releases.knows_requests() } else { self.owner.is_none() && releases.knows_upkeep() };
-        let Some(request) = request.filter(|_| applies && is_leaf(&block, root)) else {
+        let Some(request) = request.filter(|_| self.owner.is_none() && is_leaf(&block, root)) else {
             return Ok(false);
         };
         match driven(put_and_pin(self.node.clone(), block, self.authored(RequestCommand::PinLeaf(request)))).await? {
@@ -38,8 +34,6 @@ impl PinSet {
 
 fn is_leaf(block: &Block, root: &Cid) -> bool {
     root.multihash() == Some(block.multihash())
-        // Only an ordinary pin checks that all members know this codec.
-        && root.codec() != dag_jose::CODEC
         && block.bytes().len() <= LEAF_BYTES_MAX
         && links(root.codec(), block.bytes(), LinksLimits::default()).is_ok_and(|links| links.is_empty())
 }

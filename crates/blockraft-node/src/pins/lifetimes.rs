@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::{
-    ClusterVersion, GraphOutcome, Label, LifetimeCommand, ReferenceChange, RequestCommand, Retention, Target,
-    VERSIONS_MAX,
+    GraphOutcome, Label, LifetimeCommand, ReferenceChange, RequestCommand, Retention, Target, VERSIONS_MAX,
 };
 use blockraft_member::consistency::Consistency;
 use blockraft_types::{Position, Turn};
@@ -31,7 +30,6 @@ impl PinSet {
         options: &PinOptions,
     ) -> Result<Answer<bool>, PinError> {
         let command = RequestCommand::SetExpiry(self.existing(root, options, None).await?);
-        self.node.require_version(ClusterVersion::Upkeep).await?;
         match self.request(turn, command).await? {
             (GraphOutcome::Done, position) => Ok(Answer { value: true, position }),
             (GraphOutcome::PinAbsent, position) => Ok(Answer { value: false, position }),
@@ -152,7 +150,6 @@ impl Node {
     }
 
     async fn change_retention(&self, turn: Option<Turn>, command: LifetimeCommand) -> Result<Position, PinError> {
-        self.require_version(ClusterVersion::Upkeep).await?;
         match self.pin_set().request(turn, RequestCommand::Lifetime(command)).await? {
             (GraphOutcome::Done, position) => Ok(position),
             (outcome, _) => Err(refusal(outcome)),

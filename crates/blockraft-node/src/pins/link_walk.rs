@@ -5,8 +5,7 @@ use std::mem;
 
 use blockraft_blocks::Cid;
 use blockraft_blocks::stand_in::StandIn;
-use blockraft_catalog::{ClusterVersion, Command, Links, Vertex};
-use blockraft_graph::dag_jose;
+use blockraft_catalog::{Command, Links, Vertex};
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
 use blockraft_types::Position;
@@ -81,13 +80,6 @@ impl Node {
         vertex: Vertex,
         consistency: Consistency,
     ) -> Result<Option<(Links, Option<SemaphorePermit<'_>>)>, PinError> {
-        // An older leader would abandon the pin, and an older member would export the graph without the payload.
-        if StandIn::unmarked(vertex.codec) == dag_jose::CODEC {
-            Box::pin(self.require_version(ClusterVersion::Upkeep)).await.map_err(|error| match error {
-                WriteError::MemberTooOld { node } => PinError::NewCodec { node },
-                error => error.into(),
-            })?;
-        }
         // The blocks and wide links of all requests together take a bounded part of the memory.
         let place = self.shared.link_reads.acquire().await.map_err(|_| WriteError::Stopping)?;
         let Some(block) = self.get(vertex.multihash, consistency).await?.value else { return Ok(None) };
@@ -227,7 +219,6 @@ fn recorded_at(vertex: Vertex, linked: Result<Written, LinkError>) -> Result<Opt
             warn!(block = %Cid::v1(StandIn::unmarked(vertex.codec), vertex.multihash), "codecs_full");
             Err(PinError::TooManyCodecs)
         }
-        Err(LinkError::Write(WriteError::MemberTooOld { node })) => Err(PinError::WideBlock { vertex, node }),
         Err(LinkError::Write(error)) => Err(error.into()),
     }
 }

@@ -24,8 +24,6 @@ pub struct Order {
     meta: BTreeMap<Label, Label>,
     pub(crate) milliseconds: u64,
     pub(crate) fetch: Option<FetchRequest>,
-    /// The pin whose replacement this order carries on.
-    heir_of: Option<PinId>,
 }
 
 /// Why an order wasn't placed.
@@ -44,13 +42,10 @@ pub enum OrderError {
     /// This pin has the root and the name, and other metadata.
     #[error("pin {0} has this root and name with other metadata: replace that pin, or choose another name")]
     OtherMeta(PinId),
-    /// This pin will replace the ordered pin. Once all members run release 0.3.0, the order cancels the replacement instead.
-    #[error("the pin is removed once its replacement {0} is complete; to keep the pin, remove the replacement")]
-    BeingReplaced(PinId),
     /// The fetch wasn't recorded.
     #[error(transparent)]
     Fetch(#[from] FetchError),
-    /// The replaced pin is gone, or its blocks couldn't be held meanwhile.
+    /// The replaced pin is gone, or the new pin was refused.
     #[error(transparent)]
     Pin(#[from] PinError),
     /// The pins couldn't be read.
@@ -77,9 +72,9 @@ impl Order {
         if meta.keys().any(|key| key.as_str() == ORDER_NOTE) {
             return Err(OrderError::KeyTaken);
         }
-        let order = Self { cid, name, meta, milliseconds, fetch: None, heir_of: None };
+        let order = Self { cid, name, meta, milliseconds, fetch: None };
         // Any order has room for the id of a replaced pin.
-        order.longest_notes()?;
+        order.notes(Some(PinId { opened: LogIndex(u64::MAX), number: u32::MAX }))?;
         Ok(order)
     }
 
@@ -87,10 +82,6 @@ impl Order {
     #[must_use]
     pub fn fetching(self, request: FetchRequest) -> Self {
         Self { fetch: Some(request), ..self }
-    }
-
-    pub(crate) fn inheriting(&self, from: PinId) -> Self {
-        Self { heir_of: Some(from), ..self.clone() }
     }
 
     pub(crate) fn has_meta_of(&self, pin: &PinInfo) -> bool {
@@ -103,13 +94,8 @@ impl Order {
         pin.meta().filter(counts).eq(self.meta.iter().map(|(key, value)| (key.as_str(), value.as_str())).filter(counts))
     }
 
-    pub(crate) fn longest_notes(&self) -> Result<Notes, OrderError> {
-        self.notes(Some(PinId { opened: LogIndex(u64::MAX), number: u32::MAX }))
-    }
-
     pub(crate) fn notes(&self, replaces: Option<PinId>) -> Result<Notes, OrderError> {
-        let heir_of = self.heir_of.map(|id| format!(" {id}")).unwrap_or_default();
-        let replaces = replaces.map(|id| format!(" {id}{heir_of}")).unwrap_or_default();
+        let replaces = replaces.map(|id| format!(" {id}")).unwrap_or_default();
         // An identity CID may be too long for a note, and has only one version.
         let cid = if PinRoot::for_cid(&self.cid).is_stand_in() { String::new() } else { self.cid.to_string() };
         let mut notes = self.meta.clone();

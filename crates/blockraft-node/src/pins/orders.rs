@@ -1,11 +1,10 @@
 //! Orders: pins that wait for their blocks, and that clients know by an id.
 
-use core::time::Duration;
 use std::collections::BTreeSet;
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::{
-    GraphCommand, GraphOutcome, Label, Lack, NewPin, Notes, PinId, PinMode, PinPhase, PinRoot, RequestCommand, Vertex,
+    GraphOutcome, Label, Lack, NewPin, Notes, PinId, PinMode, PinPhase, PinRoot, RequestCommand, Vertex,
 };
 use blockraft_input::size::human;
 use blockraft_member::consistency::Consistency;
@@ -62,15 +61,8 @@ impl PinSet {
     /// Opens or finds a pin that stays while blocks are missing.
     pub(crate) async fn open_waiting(&self, mut request: NewPin) -> Result<OpenedPin, PinError> {
         request.waits = true;
-        let NewPin { root, mode, name, notes, .. } = request.clone();
-        let earlier = GraphCommand::OpenPin { root: root.vertex(), mode, name, notes };
         loop {
-            let (outcome, position) = match self.request(None, RequestCommand::AddPin(request.clone())).await {
-                Err(WriteError::MemberTooOld { .. }) if self.is_plain() => {
-                    self.node.graph_command(earlier.clone()).await?
-                }
-                done => done?,
-            };
+            let (outcome, position) = self.request(None, RequestCommand::AddPin(request.clone())).await?;
             match outcome {
                 GraphOutcome::PinOpened { pin } => return Ok(OpenedPin { pin, existed: false, position }),
                 GraphOutcome::PinExists { pin } | GraphOutcome::AlreadyPinned { pin } => {
@@ -89,15 +81,7 @@ impl PinSet {
     /// # Errors
     /// See [`WriteError`]. The call may be repeated after any error.
     pub async fn replace(&self, old: PinId, new: PinId) -> Result<(), WriteError> {
-        match self.request(None, RequestCommand::ReplacePin { old, new }).await {
-            Err(WriteError::MemberTooOld { .. }) if self.owner.is_none() => {}
-            done => return done.map(drop),
-        }
-        let found = self.get(new, Consistency::Linearizable).await.map_err(|error| self.node.unread(&error))?;
-        if old != new && found.is_some_and(|found| found.is_complete) {
-            self.node.release_pin(old, Duration::ZERO).await?;
-        }
-        Ok(())
+        self.request(None, RequestCommand::ReplacePin { old, new }).await.map(drop)
     }
 
     /// The pin with this id, unless it was removed.

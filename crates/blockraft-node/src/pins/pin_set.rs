@@ -7,7 +7,6 @@ use async_trait::async_trait;
 use blockraft_blocks::Cid;
 use blockraft_catalog::{Lack, Outcome, Owner, PinId, PinRoot, ReferenceChange, RequestCommand};
 use blockraft_files::{Keeper, check_inline_root};
-use blockraft_member::write_error::WriteError;
 use blockraft_types::{ImportId, Position, Turn};
 use blockraft_wire::client::graph::PinExtent;
 use blockraft_wire::client::owner::OWNERS_MAX;
@@ -17,8 +16,8 @@ use tokio::time::Instant;
 use crate::answer::Answer;
 use crate::gc::scoped_import::ScopedImport;
 use crate::node::Node;
+use crate::pins::attempt::Pinning;
 use crate::pins::graph::PinError;
-use crate::pins::linking::Pinning;
 use crate::pins::options::{extent_of, new_pin, selection};
 use crate::pins::pin_info::PinInfo;
 use crate::pins::references::{PublishError, published};
@@ -65,20 +64,10 @@ impl PinSet {
     /// A pin that somebody removes during the call is set again. If the future is dropped, the leader completes the pin,
     /// or removes it if blocks are missing.
     ///
-    /// Until all members run release 0.2.0, an identity CID gets no pin: the call fails if the CID leads to stored blocks.
-    ///
     /// # Errors
     /// See [`PinError`].
     pub async fn add(&self, root: &Cid, options: &PinOptions) -> Result<Answer<PinOutcome>, PinError> {
-        let prepared = match self.prepare_root(root).await {
-            Err(WriteError::MemberTooOld { .. }) if self.is_plain() => {
-                if options.extent == PinExtent::Recursive {
-                    check_inline_root(root)?;
-                }
-                return Ok(self.unchanged(PinOutcome::AlreadyPinned));
-            }
-            prepared => prepared?,
-        };
+        let prepared = self.prepare_root(root).await?;
         let mut pinning = self.add_in(None, prepared, options).await?;
         loop {
             if let Pinning::Done(written) = pinning {
@@ -95,15 +84,9 @@ impl PinSet {
     /// `root` comes from [`prepare_root`](Self::prepare_root).
     ///
     /// # Errors
-    /// See [`PinError`]. With a turn, [`WriteError::MemberTooOld`] until all members run release 0.2.0.
+    /// See [`PinError`].
     pub async fn add_in(&self, turn: Option<Turn>, root: PinRoot, options: &PinOptions) -> Result<Pinning, PinError> {
-        let request = new_pin(root, options)?;
-        let attempted = match Box::pin(self.attempt_pin(turn, request.clone(), Instant::now() + STRETCH)).await {
-            Err(PinError::Write(WriteError::MemberTooOld { .. })) if turn.is_none() && self.is_plain() => {
-                Box::pin(self.node.pin_beside_old(request, STRETCH)).await
-            }
-            attempted => attempted,
-        };
+        let attempted = self.attempt_pin(turn, new_pin(root, options)?, Instant::now() + STRETCH).await;
         let Err(PinError::Incomplete { mut missing, position }) = attempted else { return attempted };
         // The next attempt stores a collected stand-in again.
         missing.retain(|missing| missing.lack == Lack::Block && !PinRoot::any(missing.vertex).is_stand_in());
@@ -153,13 +136,7 @@ impl PinSet {
         let foreign = pins.value.iter().filter(|pin| record.is_on() && !self.owns(pin));
         let foreign: Vec<(PinId, Owner)> = foreign.filter_map(|pin| pin.id.zip(pin.owner.clone())).collect();
         let known = pins.value.iter().filter_map(|pin| pin.id).collect();
-        let Answer { value, position } =
-            match self.remove_pins(turn, RequestCommand::RemovePins(selection.clone()), known).await {
-                Err(PinError::Write(WriteError::MemberTooOld { .. })) if turn.is_none() && self.owner.is_none() => {
-                    Box::pin(self.node.unpin_beside_old(selection, pins)).await?
-                }
-                removed => removed?,
-            };
+        let Answer { value, position } = self.remove_pins(turn, RequestCommand::RemovePins(selection), known).await?;
         if value.is_some() && !foreign.is_empty() {
             let left = self.node.pins_of(PinRoot::any(root.vertex())).await.map(|left| left.value).unwrap_or_default();
             let left: BTreeSet<PinId> = left.iter().filter_map(|pin| pin.id).collect();
@@ -171,7 +148,7 @@ impl PinSet {
     /// Removes pins like [`remove_in`](Self::remove_in). A set without an owner removes only pins without an owner.
     ///
     /// # Errors
-    /// See [`PinError`]. [`WriteError::MemberTooOld`] until all members run release 0.3.0.
+    /// See [`PinError`].
     pub async fn remove_own_in(
         &self,
         turn: Option<Turn>,
@@ -195,7 +172,7 @@ impl PinSet {
     /// The pin of an identity CID that leads to stored blocks is looked up before the change; with a turn, by the client.
     ///
     /// # Errors
-    /// See [`PublishError`]. With a turn, [`WriteError::MemberTooOld`] until all members run release 0.2.0.
+    /// See [`PublishError`].
     pub async fn publish_in(
         &self,
         turn: Option<Turn>,
@@ -210,16 +187,7 @@ impl PinSet {
         {
             return Err(PublishError::PinAbsent);
         }
-        match self.request(turn, RequestCommand::Publish { import, change: change.clone() }).await {
-            Err(WriteError::MemberTooOld { .. }) if turn.is_none() && self.owner.is_none() => {
-                Box::pin(self.node.publish_beside_old(import, change)).await
-            }
-            done => published(done?),
-        }
-    }
-
-    fn unchanged<T>(&self, value: T) -> Answer<T> {
-        Answer { value, position: self.node.shared.rows.state().position }
+        published(self.request(turn, RequestCommand::Publish { import, change }).await?)
     }
 }
 

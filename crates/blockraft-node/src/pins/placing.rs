@@ -1,10 +1,8 @@
 //! Places, fills and cancels orders.
 
 use core::time::Duration;
-use std::collections::BTreeMap;
 
 use blockraft_blocks::Cid;
-use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::{Label, Lack, PinId, PinRoot, RequestCommand};
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
@@ -87,7 +85,6 @@ impl PinSet {
         replaces: Option<PinId>,
     ) -> BoxFuture<'a, Result<PinId, OrderError>> {
         Box::pin(async move {
-            let cancels_claims = self.node.shared.releases.knows_upkeep();
             let mut known = self.of(&order.cid).await?;
             known.retain(|pin| self.owns(pin));
             let name = stored_name(order, &known)?;
@@ -107,13 +104,10 @@ impl PinSet {
             })?;
             // A collection may have taken the stand-in of an identity CID before the pin was open.
             self.prepare_root(&order.cid).await?;
-            if opened.existed {
-                if self.get(opened.pin, Consistency::Linearizable).await?.is_some_and(|pin| !order.repeats(&pin)) {
-                    return Err(OrderError::OtherMeta(opened.pin));
-                }
-                if !cancels_claims && let Some(successor) = self.successor_of(opened.pin, replaces).await? {
-                    return Err(OrderError::BeingReplaced(successor));
-                }
+            if opened.existed
+                && self.get(opened.pin, Consistency::Linearizable).await?.is_some_and(|pin| !order.repeats(&pin))
+            {
+                return Err(OrderError::OtherMeta(opened.pin));
             }
             Ok(opened.pin)
         })
@@ -139,23 +133,6 @@ impl PinSet {
     pub(crate) async fn has_root(&self, root: &Cid) -> Result<bool, ReadError> {
         let Some(name) = root.multihash() else { return Ok(true) };
         Ok(self.node.has(*name, Consistency::default()).await?.value)
-    }
-
-    /// A pin that will replace `pin`, apart from `leaving` and the pins that go with `leaving`. Reads all pins.
-    async fn successor_of(&self, pin: PinId, mut leaving: Option<PinId>) -> Result<Option<PinId>, ReadError> {
-        let (mut replaced, mut after) = (BTreeMap::new(), None);
-        loop {
-            let page = self.list_by_id(after, LIST_LIMIT_MAX, Consistency::Local).await?.value;
-            replaced.extend(page.items.iter().filter_map(|pin| pin.id.zip(pin.notes.replaced_pin())));
-            after = page.next;
-            if after.is_none() {
-                break;
-            }
-        }
-        while let Some(id) = leaving {
-            leaving = replaced.remove(&id);
-        }
-        Ok(replaced.into_iter().find(|(_, old)| *old == pin).map(|(successor, _)| successor))
     }
 }
 

@@ -1,6 +1,5 @@
 //! Named references to CIDs, and publishing a finished import.
 
-use blockraft_catalog::settings_records::required_version;
 use blockraft_catalog::{
     Author, GraphCommand, GraphOutcome, Label, PinId, Reference, ReferenceChange, ReferencePage, RequestCommand,
 };
@@ -111,7 +110,7 @@ impl Node {
     /// Changes a reference as the command `turn` of a session.
     ///
     /// # Errors
-    /// See [`ReferenceError`]; [`WriteError::MemberTooOld`] until all members run release 0.2.0.
+    /// See [`ReferenceError`].
     pub async fn change_reference_in(&self, turn: Turn, change: ReferenceChange) -> Result<Position, ReferenceError> {
         self.change_reference_once(Some(turn), change).await
     }
@@ -121,20 +120,13 @@ impl Node {
         turn: Option<Turn>,
         change: ReferenceChange,
     ) -> Result<Position, ReferenceError> {
-        if let Some(version) = required_version(change.name.as_str()) {
-            self.require_version(version).await?;
-        }
-        let mut command = RequestCommand::ChangeReference(change.clone());
+        let may_keep_versions = change.name.version_pin().is_some();
+        let mut command = RequestCommand::ChangeReference(change);
         // A version takes its time from the author.
-        if change.name.version_pin().is_some() && self.shared.releases.knows_upkeep() {
+        if may_keep_versions {
             command = command.by(Author::new(None, self.cluster_time().now()));
         }
-        let (outcome, position) = match self.request(turn, command).await {
-            Err(WriteError::MemberTooOld { .. }) if turn.is_none() => {
-                self.graph_command(GraphCommand::MoveReference(change)).await?
-            }
-            done => done?,
-        };
+        let (outcome, position) = self.request(turn, command).await?;
         match outcome {
             GraphOutcome::ReferenceMoved => Ok(position),
             GraphOutcome::ReferenceDiffers => Err(ReferenceError::Differs { position }),

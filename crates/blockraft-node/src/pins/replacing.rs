@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use blockraft_catalog::{ClusterVersion, GraphOutcome, PinId, PinMode, PinRoot, PinUpdate, RequestCommand};
+use blockraft_catalog::{GraphOutcome, PinId, PinMode, PinRoot, PinUpdate, RequestCommand};
 use blockraft_keeper::finish_replacement;
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
@@ -15,7 +15,7 @@ use crate::gc::scoped_import::ScopedImport;
 use crate::pins::attempt::refusal;
 use crate::pins::graph::PinError;
 use crate::pins::keeper::KeeperHost;
-use crate::pins::order::{Order, OrderError, label};
+use crate::pins::order::{Order, OrderError};
 use crate::pins::pin_info::PinInfo;
 use crate::pins::pin_set::PinSet;
 use crate::read::read_error::ReadError;
@@ -27,8 +27,7 @@ impl PinSet {
     /// The work goes on after the call, and the leader finishes it. If the new pin existed before and lacks blocks, repeat
     /// the call once they are there. The new pin has the owner of the old pin.
     ///
-    /// An order with the root and name of `old` changes its metadata and expiry in place, and returns `old`, once all
-    /// members run release 0.4.0.
+    /// An order with the root and name of `old` changes its metadata and expiry in place, and returns `old`.
     ///
     /// # Errors
     /// See [`OrderError`].
@@ -36,12 +35,7 @@ impl PinSet {
         let pin = self.get(old, Consistency::Linearizable).await?.filter(|pin| pin.order_id().is_some());
         let pin = pin.ok_or(PinError::Gone { pin: old })?;
         let (pins, (tell, told)) = (Self { owner: pin.owner.clone(), ..self.clone() }, oneshot::channel());
-        let is_update = is_same_pin(&order, &pin)
-            && !(order.has_meta_of(&pin) && pin.expires == self.expires)
-            && match self.node.require_version(ClusterVersion::Hosting).await {
-                Err(WriteError::MemberTooOld { .. }) if !order.longest_notes()?.needs_hosting() => false,
-                raised => raised.map(|()| true)?,
-            };
+        let is_update = is_same_pin(&order, &pin) && !(order.has_meta_of(&pin) && pin.expires == self.expires);
         runtime::spawn(async move {
             if is_update {
                 return drop(tell.send(Box::pin(pins.update(old, pin, &order)).await));
@@ -85,21 +79,7 @@ impl PinSet {
     ) -> BoxFuture<'a, Result<Begun, OrderError>> {
         Box::pin(async move {
             let import = ScopedImport::open(self.node.clone()).await.map_err(PinError::from)?;
-            let heir = order.inheriting(id);
-            let (mut order, mut replaces, mut interim) = (order, Some(id), None);
-            // A member of 0.3.0 can't change a pin in place, so another pin holds the blocks while the old one goes.
-            if is_same_pin(order, &old) && !order.has_meta_of(&old) {
-                self.settle(&old).await;
-                // The new pins inherit the claim of the old pin, unless that claim was cancelled.
-                let claimed = match old.notes.replaced_pin() {
-                    Some(earlier) => self.replaced(earlier, id).await?.first().copied(),
-                    None => None,
-                };
-                let pin = self.set_aside(id, &old, &heir, claimed).await?;
-                (order, replaces) = if old.is_complete { (order, Some(pin)) } else { (&heir, claimed) };
-                interim = Some(pin);
-            }
-            let new = self.open_order(order, replaces).await?;
+            let new = self.open_order(order, Some(id)).await?;
             let is_fetched = self.fetch_missing(order, new).await?;
             if is_fetched && !old.is_complete {
                 let later = self.replaced(id, new).await?;
@@ -113,7 +93,7 @@ impl PinSet {
                     }
                 }
             }
-            Ok(Begun { new, interim, is_fetched, import })
+            Ok(Begun { new, is_fetched, import })
         })
     }
 
@@ -122,10 +102,7 @@ impl PinSet {
         old: PinId,
         begun: &Begun,
     ) -> Result<(), Box<dyn core::error::Error + Send + Sync>> {
-        if let Some(interim) = begun.interim {
-            self.hold_present(begun.new).await?;
-            self.node.release_pin(interim, Duration::ZERO).await?;
-        } else if !begun.is_fetched {
+        if !begun.is_fetched {
             match self.hold_present(begun.new).await {
                 // The leader goes on when there is room.
                 Err(PinError::OverQuota) => return Ok(()),
@@ -134,31 +111,6 @@ impl PinSet {
             finish_replacement(&KeeperHost::of(&self.node.shared), old, begun.new).await?;
         }
         Ok(())
-    }
-
-    /// Moves the blocks of a pin to a pin with another name.
-    async fn set_aside(
-        &self,
-        id: PinId,
-        old: &PinInfo,
-        order: &Order,
-        claimed: Option<PinId>,
-    ) -> Result<PinId, OrderError> {
-        let interim = self.open_exact(old.root, label(&format!("replacing {id}"))?, order.notes(claimed)?).await?.pin;
-        if let Err(error) = self.hold_present(interim).await {
-            self.node.release_pin(interim, Duration::ZERO).await?;
-            return Err(error.into());
-        }
-        self.node.release_pin(id, Duration::ZERO).await?;
-        // A pin of an earlier release that was set again has a second record, which the order would join.
-        for twin in self.of(&order.cid).await? {
-            if let Some(id) =
-                twin.order_id().filter(|_| self.owns(&twin) && twin.name == old.name && twin.root != old.root)
-            {
-                self.replace(id, interim).await?;
-            }
-        }
-        Ok(interim)
     }
 
     /// Lets a pin hold as many blocks as possible.
@@ -181,8 +133,6 @@ fn is_same_pin(order: &Order, old: &PinInfo) -> bool {
 /// A replacement whose new pin is open.
 struct Begun {
     new: PinId,
-    /// The pin that holds the blocks of an old pin with the same root and name.
-    interim: Option<PinId>,
     is_fetched: bool,
     import: ScopedImport,
 }

@@ -10,8 +10,7 @@ use crate::pins::pin_set::PinSet;
 impl PinSet {
     /// Lists, sets and removes only pins of this owner, within its rights and its quota.
     ///
-    /// Changes fail with [`WriteError::MemberTooOld`] until all members run release 0.3.0. The methods that only fill,
-    /// fetch or watch a pin take any id: check an id from outside with [`get`](Self::get).
+    /// The methods that only fill, fetch or watch a pin take any id: check an id from outside with [`get`](Self::get).
     #[must_use]
     pub fn of_owner(self, owner: Owner) -> Self {
         Self { owner: Some(owner), ..self }
@@ -30,8 +29,6 @@ impl PinSet {
     }
 
     /// Dates new pins at this time, in milliseconds since 1970, for pins that come from another system.
-    ///
-    /// No time is recorded until all members run release 0.3.0.
     #[must_use]
     pub fn dated(self, time: Option<u64>) -> Self {
         Self { time, ..self }
@@ -46,26 +43,16 @@ impl PinSet {
         self.owner == pin.owner
     }
 
-    /// Whether the commands of earlier releases can stand in.
-    pub(crate) const fn is_plain(&self) -> bool {
-        self.owner.is_none() && self.expires.is_none()
-    }
-
     /// Carries out a command once, with its author.
     pub(crate) async fn request(
         &self,
         turn: Option<Turn>,
         command: RequestCommand,
     ) -> Result<(GraphOutcome, Position), WriteError> {
-        // The first pin of a new cluster gets a time too.
-        Box::pin(self.node.finish_upgrade()).await?;
         Box::pin(self.node.request(turn, self.authored(command))).await
     }
 
     pub(crate) fn authored(&self, command: RequestCommand) -> RequestCommand {
-        if self.is_plain() && !self.node.shared.releases.knows_upkeep() {
-            return command;
-        }
         let mut author = Author::new(self.owner.clone(), self.time.unwrap_or_else(|| self.node.cluster_time().now()));
         author.expires = self.expires;
         command.by(author)

@@ -11,9 +11,7 @@ use blockraft_blocks::store::{LIST_LIMIT_MAX, Lookup};
 use blockraft_blocks::{Block, BlockStore, Multihash};
 use blockraft_catalog::cold::Place;
 use blockraft_catalog::table::Table;
-use blockraft_catalog::{
-    AsOf, CatalogReader, Completeness, Label, Missing, PinId, PinMode, PinPage, Row, RowError, RowPage, Vertex,
-};
+use blockraft_catalog::{AsOf, CatalogReader, Completeness, Missing, PinId, PinPage, Row, RowError, RowPage, Vertex};
 use blockraft_exchange::Input;
 use blockraft_member::config::NodeLimits;
 use blockraft_member::consistency::Consistency;
@@ -310,18 +308,6 @@ impl Reader {
         let deadline = self.deadline();
         self.apply_through(at_least, deadline).await?;
         Ok(self.scan(deadline, move |rows| rows.lacking_next(&pin)).await?.value)
-    }
-
-    /// The gradual pins without a name for this root, as of the entry `at_least` or later.
-    pub(crate) async fn nameless_pins(
-        &self,
-        root: Vertex,
-        mode: PinMode,
-        at_least: LogIndex,
-    ) -> Result<Vec<PinId>, ReadError> {
-        self.apply_through(at_least, self.deadline()).await?;
-        let pins = self.rows.find_pins(&root, mode, &Label::default()).map_err(storage)?.value;
-        Ok(pins.into_iter().map(|(id, _)| id).collect())
     }
 
     /// How many blocks are visible. See [`Node::count`](crate::Node::count).

@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use blockraft_blocks::{Block, Codec, HashCode};
-use blockraft_catalog::{ClusterVersion, Owner, OwnerUpdate};
+use blockraft_catalog::{Owner, OwnerUpdate};
 use blockraft_files::{AccessError, BlockAccess};
 use blockraft_member::consistency::Consistency;
 use blockraft_wire::client::PinOptions;
@@ -23,7 +23,6 @@ fn alice() -> Owner {
 async fn node() -> Node {
     let (node, mut update) = (lone_node(Duration::from_secs(8)).await, OwnerUpdate::default());
     update.quota = Some(Some(10_000));
-    node.require_version(ClusterVersion::Hosting).await.unwrap();
     node.set_owner(None, alice(), update).await.unwrap();
     node
 }

@@ -13,7 +13,8 @@ use blockraft_catalog_rocksdb::{OpenError as TableError, RocksTable, RocksTableO
 use blockraft_driver::restore::RestoreFailure;
 use blockraft_log::{LogState, LogStore};
 use blockraft_log_rocksdb::{RocksLog, RocksLogConfig};
-use blockraft_node::{NodeConfig, lost_tail};
+use blockraft_member::lost_tail;
+use blockraft_node::NodeConfig;
 use blockraft_table_rocksdb::{Health, WatchedTable};
 use tracing::warn;
 

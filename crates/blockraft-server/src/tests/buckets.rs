@@ -112,9 +112,6 @@ async fn a_recovered_cluster_reads_its_packs_and_awaits_their_adoption() {
     let servers = cluster.serve_all(&[1, 2, 3], &[("log_seconds_max", 1)]).await;
     put(&servers[0], blocks(0..40)).await;
     servers.iter().for_each(hurry);
-    for server in &servers {
-        server.node().finish_upgrade().await.unwrap();
-    }
     attach(&servers[0], bucket.path()).await;
     let status = || servers[0].node().bucket_status();
     until(|| 1 << 20 < status().traffic.evicted_bytes && status().backlog_blocks == 0).await;

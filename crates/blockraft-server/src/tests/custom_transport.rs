@@ -79,6 +79,10 @@ async fn members_use_the_newest_commands_over_a_transport_without_versions() {
     for server in &servers {
         put(server, 1).await;
     }
-    servers[0].node().finish_upgrade().await.expect("all members are known to run this release");
+    servers[0]
+        .node()
+        .require_version(blockraft_node::ClusterVersion::NEWEST)
+        .await
+        .expect("all members are known to run this release");
     try_join_all(servers.into_iter().map(Server::shutdown)).await.expect("stopped");
 }

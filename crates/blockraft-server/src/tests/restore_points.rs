@@ -39,7 +39,6 @@ async fn members_that_stop_together_or_one_by_one_leave_all_writes_in_increments
     put(&servers[0], blocks(0..20)).await;
     for server in &servers {
         tune(server);
-        server.node().finish_upgrade().await.unwrap();
     }
     attach(&servers[0], bucket.path()).await;
     checkpoint(&servers[0]).await;

@@ -201,7 +201,6 @@ impl Stores {
         node.set_scrub_policy(scrub);
         settle("all copies", WATCHDOG, async || (!node.health().await.lacks_copies).then_some(())).await;
         until(|| node.is_leader() && node.status().exchange.sweep == SweepStatus::Done).await;
-        node.finish_upgrade().await.unwrap();
         let mut http = HttpConfig::new("1.2.3");
         (http.api, http.gateway) = (Some(SocketAddr::from(([127, 0, 0, 1], 0))), None);
         let server = Server::bind(node.clone(), http).await.unwrap();

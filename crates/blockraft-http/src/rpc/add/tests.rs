@@ -3,7 +3,6 @@
 use axum::body::{Body, to_bytes};
 use axum::http::header::CONTENT_TYPE;
 use axum::http::{HeaderMap, HeaderValue};
-use blockraft_catalog::ClusterVersion;
 use blockraft_files::TreeOptions;
 use blockraft_node::{Account, Consistency, Owner, OwnerUpdate, PinExtent};
 
@@ -22,7 +21,6 @@ use crate::tests::site::Site;
 async fn reported_files_do_not_become_garbage_when_the_response_breaks_off() {
     let (site, owner) = (Site::new().await, Owner::new("alice").unwrap());
     let node = &site.access.node;
-    node.require_version(ClusterVersion::Hosting).await.unwrap();
     node.set_owner(None, owner.clone(), OwnerUpdate::default()).await.unwrap();
     let payer = Payer { pins: node.pin_set(), account: Some(Account::of_owner(node, owner.clone())) };
     let adding = Adding {

@@ -4,21 +4,14 @@ use std::sync::Arc;
 
 use blockraft_blocks::{Cid, MemoryStore};
 use blockraft_files::mutable::Change;
-use blockraft_node::{ClusterVersion, Consistency};
+use blockraft_node::Consistency;
 use futures::FutureExt;
 use futures::future::join_all;
 use serde_json::json;
 use tokio::runtime::Builder;
 
 use crate::node_access::NodeAccess;
-use crate::rpc::tests::client::{Served, serve_from};
-
-/// A node that takes the short cut from its first change on.
-async fn serve() -> Served {
-    let served = serve_from(Arc::default()).await;
-    served.node.require_version(ClusterVersion::Upkeep).await.unwrap();
-    served
-}
+use crate::rpc::tests::client::{Served, serve, serve_from};
 
 /// The log entries that `work` takes.
 async fn entries(served: &Served, work: impl Future<Output = ()>) -> u64 {

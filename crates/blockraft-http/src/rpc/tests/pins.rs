@@ -1,10 +1,8 @@
 //! Pins.
 
-#![expect(deprecated, reason = "these tests also cover the released ways to pin")]
-
 use blockraft_blocks::Cid;
-use blockraft_catalog::{Label, Notes, PinMode, Vertex};
-use blockraft_node::{Consistency, PinError};
+use blockraft_catalog::{Label, Notes, PinRoot, Vertex};
+use blockraft_node::{PinError, PinExtent, PinOptions};
 use serde_json::json;
 
 use crate::rpc::tests::client::{Served, serve};
@@ -65,8 +63,8 @@ async fn a_block_is_pinned_through_the_oldest_complete_pin_without_a_walk() {
     let (gap, below) = add(&served, b"a file of blocks that get lost").await;
     let lost = served.post(&format!("refs?arg={gap}")).await.lines()[1]["Ref"].clone();
     served.post(&format!("block/rm?arg={}", lost.as_str().unwrap())).await.json();
-    let incomplete = served.node.open_pin(vertex(&gap), PinMode::Recursive, Label::default(), Notes::default());
-    let incomplete = incomplete.await.unwrap().pin;
+    let incomplete =
+        served.node.pin_set().order(PinRoot::any(vertex(&gap)), Label::default(), Notes::default()).await.unwrap().pin;
     let advanced = served.node.advance_pin(incomplete, WATCHDOG).await;
     assert!(matches!(advanced, Err(PinError::Incomplete { .. })), "{advanced:?}");
 
@@ -224,7 +222,8 @@ async fn names_move_with_their_pins() {
         served.post(&format!("pin/add?arg={old}&name={name}")).await.json();
     }
     served.post(&format!("pin/update?arg={old}&arg={new}")).await.json();
-    assert_eq!(served.node.named_pins_of(vertex(&new)).await.unwrap().len(), 2);
+    let moved = served.node.pin_set().of(&new.parse().unwrap()).await.unwrap();
+    assert_eq!(moved.iter().filter(|pin| !pin.name.as_str().is_empty()).count(), 2);
     let lines = served.post("pin/ls?type=recursive&stream=true&names=true").await.lines();
     assert_eq!(lines, [json!({ "Cid": new, "Type": "recursive", "Name": "a" })]);
 }
@@ -245,8 +244,8 @@ async fn a_pin_without_a_name_is_known_to_the_blocks_below() {
     served.upload("add?pin-name=first", &[("", b"the first gradual pin")]).await.json();
     let (root, below) = add(&served, b"a file of more than ten bytes").await;
     served.post(&format!("pin/add?arg={root}")).await.json();
-    let cover = served.node.cover(vertex(&below).multihash, None, 10, Consistency::Linearizable).await.unwrap().value;
-    assert_eq!(cover.gradual.iter().map(|pin| pin.root).collect::<Vec<_>>(), [vertex(&root)]);
+    let cover = served.node.pin_set().covering(vertex(&below).multihash, None, 10).await.unwrap().value;
+    assert_eq!(cover.pins.iter().map(|pin| pin.root.vertex()).collect::<Vec<_>>(), [vertex(&root)]);
     assert_eq!(served.post("pin/ls").await.json()["Keys"][&root]["Type"], "recursive");
 }
 
@@ -255,7 +254,7 @@ async fn a_root_with_both_modes_of_a_native_client_is_listed_once() {
     let served = serve().await;
     let (root, _) = add(&served, b"a file of more than ten bytes").await;
     served.post(&format!("pin/add?arg={root}")).await.json();
-    served.node.pin(vertex(&root), PinMode::Direct).await.unwrap();
+    served.node.pin_set().add(&root.parse().unwrap(), &PinOptions::new(PinExtent::Direct)).await.unwrap();
     assert_eq!(served.post("pin/ls").await.text().matches(root.as_str()).count(), 1);
     assert_eq!(served.post("pin/ls").await.json()["Keys"][&root]["Type"], "recursive");
 }

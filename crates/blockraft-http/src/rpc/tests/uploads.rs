@@ -129,7 +129,6 @@ async fn a_small_upload_and_its_pin_take_one_entry() {
 async fn a_single_block_with_a_link_is_not_pinned_as_a_leaf() {
     let served = serve().await;
     let leaf = served.upload("block/put", &[("", b"leaf")]).await.json()["Key"].as_str().unwrap().to_owned();
-    served.node.finish_upgrade().await.unwrap();
     served.upload("dag/put?pin=true", &[("", json!([{ "/": leaf }]).to_string().as_bytes())]).await.json();
     assert!(served.post(&format!("pin/ls?arg={leaf}")).await.text().contains("indirect"));
 }

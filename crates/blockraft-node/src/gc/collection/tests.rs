@@ -1,12 +1,10 @@
 //! Collections beside open imports, on demand and continuous.
 
-#![expect(deprecated, reason = "these tests also cover the released ways to pin")]
-
 use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::{Completeness, Label, Links, Notes, Outcome, PinMode, PinPhase};
+use blockraft_catalog::{Completeness, Label, Links, Outcome, PinMode, PinPhase};
 use blockraft_member::consistency::Consistency;
 use blockraft_types::{Sequence, Turn};
 use tokio::time::Instant;
@@ -14,9 +12,9 @@ use tokio::time::Instant;
 use super::{Collector, LONG_PAUSE, Pause, Walk};
 use crate::gc::collection_policy::{Collection, CollectionMode, CollectionPolicy};
 use crate::node::Node;
-use crate::pins::graph::CollectError;
-use crate::pins::graph::tests::{HOUR, block, file, is_there, leaf, lone_node, root};
-use crate::pins::linking::{LINK_READS_MAX, Pinning};
+use crate::pins::attempt::Pinning;
+use crate::pins::graph::tests::{HOUR, attempt, block, file, is_there, leaf, lone_node, open, pin, root, unpin};
+use crate::pins::linking::LINK_READS_MAX;
 use crate::testing::settle::until;
 use crate::testing::virtual_time;
 
@@ -69,7 +67,7 @@ async fn a_leader_collects_old_blocks_once_it_is_told_to() {
     let node = lone_node(HOUR).await;
     assert_eq!(node.collection_policy().mode, CollectionMode::Off);
     put(&node, 0..5).await;
-    node.pin(leaf(0), PinMode::Direct).await.expect("pinned");
+    pin(&node, leaf(0), PinMode::Direct).await.expect("pinned");
     let sees = |name: Multihash| node.shared.rows.visible(&name).expect("readable").value.is_some();
     let survey = node.survey(None, 1_000).await.expect("listed");
     assert_eq!((survey.unpinned.blocks, survey.unpinned.bytes, survey.old_blocks), (4, 1_200, 0));
@@ -110,7 +108,6 @@ impl Steps {
             driver: shared.driver.clone(),
             reader: shared.reader.clone(),
             writer: shared.writer.clone(),
-            releases: Arc::clone(&shared.releases),
         };
         Self { collector, walk: Walk::default() }
     }
@@ -133,8 +130,8 @@ async fn a_block_that_lost_its_pin_before_the_first_collection_stays_for_the_gra
     let node = lone_node(HOUR).await;
     let mut steps = Steps::of(&node);
     put(&node, [1]).await;
-    node.pin(leaf(1), PinMode::Direct).await.expect("pinned");
-    node.unpin(leaf(1), PinMode::Direct).await.expect("unpinned");
+    pin(&node, leaf(1), PinMode::Direct).await.expect("pinned");
+    unpin(&node, leaf(1)).await.expect("it was pinned");
     steps.note();
     steps.go_on().await;
     assert!(is_there(&node, leaf(1)).await, "the put is old, and the loss of the pin has no known age");
@@ -172,9 +169,7 @@ async fn old_blocks_stay_while_a_pin_takes_hold_of_them() {
     steps.note();
     // The links aren't recorded yet. Without time, each call gets one step further.
     let mut calls = 0;
-    while let Pinning::GoesOn { .. } =
-        node.pin_with_links(root, PinMode::Recursive, Duration::ZERO).await.expect("whole")
-    {
+    while let Pinning::GoesOn { .. } = attempt(&node, root, Duration::ZERO).await.expect("whole") {
         steps.go_on().await;
         collect(&node).await;
         assert!(!is_there(&node, leaf(200)).await);
@@ -188,32 +183,6 @@ async fn old_blocks_stay_while_a_pin_takes_hold_of_them() {
 }
 
 #[tokio::test(crate = "virtual_time")]
-async fn a_graph_stays_between_two_calls_for_its_pin() {
-    let node = lone_node(HOUR).await;
-    let (root, blocks) = file();
-    for block in &blocks {
-        node.put(block.clone()).await.expect("put");
-    }
-    let call = async || node.pin_with_links(root, PinMode::Recursive, Duration::ZERO).await.expect("whole");
-    let imports = || node.shared.rows.imports().expect("readable").value.len();
-    assert!(matches!(call().await, Pinning::GoesOn { .. }));
-    assert_eq!(imports(), 1);
-    // The next call is long in coming.
-    until(async || imports() == 0).await;
-
-    assert!(matches!(call().await, Pinning::GoesOn { .. }));
-    assert!(matches!(node.collect(None, 1_000).await, Err(CollectError::Held)));
-    while let Pinning::GoesOn { .. } = call().await {
-        let open = node.shared.rows.imports().expect("readable").value;
-        assert!(open.iter().all(|(import, last_kept)| import.opened < last_kept), "each call keeps it for a lease");
-        assert_eq!(open.len(), 1);
-    }
-    assert_eq!(imports(), 0);
-    assert_eq!(collect(&node).await, 0);
-    node.shutdown().await;
-}
-
-#[tokio::test(crate = "virtual_time")]
 async fn a_pin_whose_client_is_gone_becomes_complete_by_itself() {
     let node = lone_node(HOUR).await;
     assert_eq!(collect(&node).await, 0);
@@ -221,7 +190,7 @@ async fn a_pin_whose_client_is_gone_becomes_complete_by_itself() {
     for block in &blocks {
         node.put(block.clone()).await.expect("put");
     }
-    let begun = node.pin_with_links(root, PinMode::Recursive, Duration::ZERO).await.expect("whole");
+    let begun = attempt(&node, root, Duration::ZERO).await.expect("whole");
     assert!(matches!(begun, Pinning::GoesOn { .. }));
     let rows = &node.shared.rows;
     let pin = rows.find_pin(&root, PinMode::Recursive, &Label::default()).expect("readable").value.expect("open");
@@ -258,7 +227,7 @@ async fn a_put_of_a_present_block_renews_its_age_unless_the_block_is_young() {
     assert!(again < by_name);
 
     // A pin keeps the block, and its loss renews the row.
-    node.pin(leaf(1), PinMode::Direct).await.expect("pinned");
+    pin(&node, leaf(1), PinMode::Direct).await.expect("pinned");
     put(&node, [1]).await;
     assert_eq!(created(&node, 1).await, by_name);
     node.shutdown().await;
@@ -275,7 +244,7 @@ async fn an_import_keeps_what_is_not_among_the_missing_blocks() {
     assert!(matches!(found, Completeness::Incomplete { missing } if missing.len() == 1));
     assert_eq!(collect(&node).await, 1);
     put(&node, [2]).await;
-    node.pin(root(), PinMode::Recursive).await.expect("pinned");
+    pin(&node, root(), PinMode::Recursive).await.expect("pinned");
     import.end().await.expect("ended");
     node.shutdown().await;
 }
@@ -284,7 +253,7 @@ async fn an_import_keeps_what_is_not_among_the_missing_blocks() {
 async fn the_root_of_a_waiting_pin_stays_when_it_comes() {
     let node = lone_node(HOUR).await;
     put(&node, [1]).await;
-    let opened = node.open_pin(leaf(2), PinMode::Direct, Label::default(), Notes::default()).await.expect("opened");
+    let opened = open(&node, leaf(2), PinMode::Direct, Label::default()).await;
     assert_eq!(collect(&node).await, 1);
     put(&node, [1, 2]).await;
     assert_eq!(collect(&node).await, 1);
@@ -292,7 +261,7 @@ async fn the_root_of_a_waiting_pin_stays_when_it_comes() {
     node.shutdown().await;
 }
 
-/// The first collection of a cluster finds no gradual pin, and later ones do.
+/// In the cluster's first garbage collection, and in a later one.
 #[tokio::test(crate = "virtual_time")]
 async fn a_graph_stays_whose_links_are_read_for_a_pin() {
     let node = lone_node(HOUR).await;
@@ -300,23 +269,18 @@ async fn a_graph_stays_whose_links_are_read_for_a_pin() {
     for block in &blocks {
         node.put(block.clone()).await.expect("put");
     }
-    for is_first in [true, false] {
+    for _ in 0..2 {
         let places = node.shared.link_reads.acquire_many(LINK_READS_MAX as u32).await.expect("open");
         let pinning = tokio::spawn({
             let node = node.clone();
-            async move { node.pin_with_links(root, PinMode::Recursive, HOUR).await }
+            async move { attempt(&node, root, HOUR).await }
         });
-        if is_first {
-            until(async || !node.shared.rows.imports().expect("readable").value.is_empty()).await;
-            assert!(matches!(node.collect(None, 1_000).await, Err(CollectError::Held)));
-        } else {
-            until(async || !node.shared.rows.pins(None, 1).expect("readable").value.items.is_empty()).await;
-            assert_eq!(collect(&node).await, 0);
-        }
+        until(async || !node.shared.rows.pins(None, 1).expect("readable").value.items.is_empty()).await;
+        assert_eq!(collect(&node).await, 0);
         drop(places);
         assert!(matches!(pinning.await.expect("no panic"), Ok(Pinning::Done(_))));
         assert_eq!(collect(&node).await, 0);
-        node.unpin(root, PinMode::Recursive).await.expect("unpinned");
+        unpin(&node, root).await.expect("it was pinned");
         assert_eq!(collect(&node).await, blocks.len() as u64);
         for block in &blocks {
             node.put(block.clone()).await.expect("put");

@@ -14,12 +14,13 @@ use blockraft_wire::client::PinOptions;
 use futures::future::{join, join_all};
 use tokio::time::{self, timeout};
 
+use crate::gc::sweep::CollectError;
 use crate::node::Node;
+use crate::pins::graph::PinError;
 use crate::pins::graph::tests::{block, file, is_there, leaf, root};
-use crate::pins::graph::{CollectError, PinError};
 use crate::pins::linking::LINK_READS_MAX;
 use crate::pins::pin_set::PinSet;
-use crate::pins::placing::tests::{cid, order, upgraded_node};
+use crate::pins::placing::tests::{cid, node_with_block, order};
 use crate::read::read_error::ReadError;
 use crate::read::reader::SCANS_MAX;
 use crate::testing::settle::until;
@@ -39,7 +40,7 @@ async fn put_parent(node: &Node, child: Vertex) -> Vertex {
 
 #[tokio::test(crate = "virtual_time")]
 async fn garbage_goes_beside_uploads_and_failing_orders_and_old_blocks_of_a_pin_stay() {
-    let (node, is_over) = (&upgraded_node().await, &AtomicBool::new(false));
+    let (node, is_over) = (&node_with_block().await, &AtomicBool::new(false));
     let (pins, (old_root, old_blocks)) = (&node.pin_set(), file());
     node.collect(None, 1_000).await.expect("the first collection");
     for block in old_blocks {
@@ -74,7 +75,7 @@ async fn garbage_goes_beside_uploads_and_failing_orders_and_old_blocks_of_a_pin_
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_collection_deletes_the_blocks_of_a_pin_whose_release_was_interrupted() {
-    let (node, (root, blocks)) = (upgraded_node().await, file());
+    let (node, (root, blocks)) = (node_with_block().await, file());
     for uses_sweep in [false, true] {
         for block in blocks.clone() {
             node.put(block).await.expect("put");
@@ -94,7 +95,7 @@ async fn a_collection_deletes_the_blocks_of_a_pin_whose_release_was_interrupted(
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_busy_node_reports_no_failure_of_its_storage() {
-    let node = upgraded_node().await;
+    let node = node_with_block().await;
     let reader = &node.shared.reader;
     let places = reader.scans.acquire_many(SCANS_MAX as u32).await.expect("open");
     let (followed, ()) = join(reader.follow_pins(), time::advance(2 * reader.limits.request_timeout)).await;
@@ -119,7 +120,7 @@ async fn large_pin_in(node: &Node, pins: &PinSet, name: Label) -> PinId {
 
 #[tokio::test(crate = "virtual_time")]
 async fn the_advice_for_a_pause_selects_only_the_unnamed_pin_of_its_owner() {
-    let (node, alice) = (upgraded_node().await, "alice".parse::<Owner>().expect("a name"));
+    let (node, alice) = (node_with_block().await, "alice".parse::<Owner>().expect("a name"));
     node.set_owner(None, alice.clone(), OwnerUpdate::default()).await.expect("set");
     large_pin_in(&node, &node.pin_set().of_owner(alice), Label::default()).await;
     assert!(matches!(node.collect(None, 100).await, Err(CollectError::Pinning)));
@@ -130,7 +131,7 @@ async fn the_advice_for_a_pause_selects_only_the_unnamed_pin_of_its_owner() {
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_large_pin_pauses_collection_by_name_until_it_lacks_only_absent_blocks() {
-    let node = upgraded_node().await;
+    let node = node_with_block().await;
     let pin = large_pin(&node, Label::new("site").expect("short")).await;
     assert!(matches!(node.collect(None, 100).await, Err(CollectError::Pinning)));
     let advice = node.collection_pause().await.expect("paused");
@@ -143,7 +144,7 @@ async fn a_large_pin_pauses_collection_by_name_until_it_lacks_only_absent_blocks
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_small_change_of_the_mutable_folders_stops_no_collection() {
-    let node = upgraded_node().await;
+    let node = node_with_block().await;
     large_pin(&node, Label::folders_pin()).await;
     node.collect(None, 100).await.expect("no pause");
     node.shutdown().await;
@@ -173,7 +174,7 @@ impl Replica for At {
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_pause_ends_after_a_standstill_and_returns_with_progress() {
-    let (node, guard) = (upgraded_node().await, Guard::default());
+    let (node, guard) = (node_with_block().await, Guard::default());
     let pin = node.pin_set().place(order(root())).await.expect("placed");
     let pause = async |seconds| {
         let (replica, mut garbage) = (At(node.shared.rows.clone(), seconds), [leaf(1).multihash].into());
@@ -203,7 +204,7 @@ impl BucketOpener for Server {
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_pin_that_stands_still_counts_while_the_bucket_fails() {
-    let (node, server, mut policy) = (upgraded_node().await, Arc::<Server>::default(), ColdPolicy::default());
+    let (node, server, mut policy) = (node_with_block().await, Arc::<Server>::default(), ColdPolicy::default());
     policy.beat = Duration::from_millis(1);
     node.set_cold_policy(policy);
     node.set_bucket_opener(server.clone());

@@ -1,22 +1,27 @@
 //! Pins, imports and collection on a running node.
 
-#![expect(deprecated, reason = "these tests also cover the released ways to pin")]
-
 use core::time::Duration;
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
 use blockraft_catalog::{
-    Label, Lack, Links, ListedPin, Missing, Notes, Outcome, PinMode, PinPhase, ReferenceChange, Target, Vertex,
+    Command, GraphCommand, GraphOutcome, Label, Lack, Links, ListedPin, Missing, NewPin, Notes, Outcome, PinId,
+    PinMode, PinPhase, PinRoot, ReferenceChange, Target, Vertex,
 };
 use blockraft_graph::file::FileBuilder;
 use blockraft_graph::profile::{Leaves, Profile};
 use blockraft_member::consistency::Consistency;
+use blockraft_wire::client::graph::PinExtent;
+use blockraft_wire::client::{PinOptions, PinOutcome, UnpinOptions};
+use tokio::time::Instant;
 
-use super::{CollectError, PinError};
+use super::PinError;
 use crate::gc::import::ImportError;
+use crate::gc::sweep::CollectError;
 use crate::node::Node;
-use crate::pins::gradual_pins::{PinProgress, ReleaseProgress};
-use crate::pins::linking::Pinning;
+use crate::pins::attempt::Pinning;
+use crate::pins::gradual_pins::{OpenedPin, PinProgress, ReleaseProgress};
+use crate::pins::options::extent_of;
+use crate::pins::placing::tests::cid;
 use crate::pins::references::{Publication, PublishError, ReferenceError};
 use crate::start::tests::{Kept, lone};
 use crate::testing::settle::until;
@@ -44,6 +49,49 @@ pub(crate) async fn is_there(node: &Node, vertex: Vertex) -> bool {
     node.stat(vertex.multihash, Consistency::Linearizable).await.expect("stat").value.is_some()
 }
 
+pub(crate) async fn pin(node: &Node, root: Vertex, mode: PinMode) -> Result<PinOutcome, PinError> {
+    Ok(node.pin_set().add(&cid(root), &PinOptions::new(extent_of(mode))).await?.value)
+}
+
+/// Removes the pins without a name, and returns their widest extent.
+pub(crate) async fn unpin(node: &Node, root: Vertex) -> Option<PinExtent> {
+    node.pin_set().remove(&cid(root), &UnpinOptions::default().named("")).await.expect("removed").value
+}
+
+/// Works on a recursive pin without a name, for about `time_max` and one step at least.
+pub(crate) async fn attempt(node: &Node, root: Vertex, time_max: Duration) -> Result<Pinning, PinError> {
+    let request = NewPin::new(PinRoot::any(root), PinMode::Recursive, Label::default(), Notes::default());
+    node.pin_set().attempt_pin(None, request, Instant::now() + time_max).await
+}
+
+/// Opens a pin that waits for its blocks.
+pub(crate) async fn open(node: &Node, root: Vertex, mode: PinMode, name: Label) -> OpenedPin {
+    node.pin_set().open_waiting(NewPin::new(PinRoot::any(root), mode, name, Notes::default())).await.expect("opened")
+}
+
+/// Opens a recursive pin as release 0.1.0 did: without a spelling, and with private holds.
+async fn open_old_pin(node: &Node, root: Vertex, name: Label, notes: Notes) -> PinId {
+    let command = GraphCommand::OpenPin { root, mode: PinMode::Recursive, name, notes };
+    match node.graph_command(command).await {
+        Ok((GraphOutcome::PinOpened { pin }, _)) => pin,
+        other => panic!("{other:?}"),
+    }
+}
+
+/// The roots of the complete recursive pins.
+async fn pinned_roots(node: &Node) -> Vec<Vertex> {
+    let mut roots = Vec::new();
+    let mut after = None;
+    loop {
+        let page = node.pin_set().list(after, Consistency::default()).await.expect("listed").value;
+        roots.extend(page.items.iter().filter(|pin| pin.keeps_graph()).map(|pin| pin.root.vertex()));
+        after = page.next;
+        if after.is_none() {
+            return roots;
+        }
+    }
+}
+
 #[tokio::test(crate = "virtual_time")]
 async fn a_pin_names_what_it_lacks_and_holds_all_that_it_covers_once_that_is_there() {
     let node = lone_node(HOUR).await;
@@ -52,14 +100,14 @@ async fn a_pin_names_what_it_lacks_and_holds_all_that_it_covers_once_that_is_the
         node.put(block(seed)).await.expect("put");
     }
     node.link(root(), Links::new([leaf(1), leaf(2)]).expect("few")).await.expect("linked");
-    match node.pin(root(), PinMode::Recursive).await {
+    match pin(&node, root(), PinMode::Recursive).await {
         Err(PinError::Incomplete { missing, .. }) => {
             assert_eq!(missing, [Missing { vertex: leaf(2), lack: Lack::Block }]);
         }
         other => panic!("{other:?}"),
     }
     node.put(block(2)).await.expect("put");
-    assert_eq!(node.pin(root(), PinMode::Recursive).await.expect("pinned").outcome, Outcome::Pinned);
+    assert_eq!(pin(&node, root(), PinMode::Recursive).await.expect("pinned"), PinOutcome::Pinned);
     assert!(matches!(node.collect(None, 100).await, Err(CollectError::Held)));
     import.end().await.expect("ended");
 
@@ -71,7 +119,7 @@ async fn a_pin_names_what_it_lacks_and_holds_all_that_it_covers_once_that_is_the
     }
     assert!(!is_there(&node, leaf(9)).await);
 
-    node.unpin(root(), PinMode::Recursive).await.expect("unpinned");
+    assert_eq!(unpin(&node, root()).await, Some(PinExtent::Recursive));
     assert_eq!(node.collect(None, 100).await.expect("collected").blocks, 3);
     node.shutdown().await;
 }
@@ -96,7 +144,7 @@ async fn a_node_reads_the_links_of_a_graph_to_be_pinned() {
     for block in blocks.iter().skip(1).chain([&block(9)]) {
         node.put(block.clone()).await.expect("put");
     }
-    match node.pin_with_links(root, PinMode::Recursive, HOUR).await {
+    match attempt(&node, root, HOUR).await {
         Err(PinError::Incomplete { missing, .. }) => {
             let vertex = Vertex { multihash: *lacking.multihash(), codec: Codec::RAW };
             assert_eq!(missing, [Missing { vertex, lack: Lack::Block }]);
@@ -106,14 +154,11 @@ async fn a_node_reads_the_links_of_a_graph_to_be_pinned() {
     node.put(lacking).await.expect("put");
     // Without time, each call gets one step further.
     let mut calls = 1;
-    while let Pinning::GoesOn { .. } =
-        node.pin_with_links(root, PinMode::Recursive, Duration::ZERO).await.expect("whole")
-    {
+    while let Pinning::GoesOn { .. } = attempt(&node, root, Duration::ZERO).await.expect("whole") {
         calls += 1;
         assert!(calls < 100);
     }
-    let pins = node.pins(None, 100, Consistency::default()).await.expect("listed").value;
-    assert_eq!((pins.pins, pins.next), (vec![(root, PinMode::Recursive)], None));
+    assert_eq!(pinned_roots(&node).await, [root]);
     assert_eq!(node.collectable(None, 1_000).await.expect("listed").blocks, 1);
     assert_eq!(node.collect(None, 1_000).await.expect("collected").blocks, 1);
     for block in &blocks {
@@ -122,9 +167,8 @@ async fn a_node_reads_the_links_of_a_graph_to_be_pinned() {
     node.shutdown().await;
 }
 
-/// More blocks than one command may pin.
 #[tokio::test(crate = "virtual_time")]
-async fn a_graph_too_large_for_one_command_is_pinned_in_steps_and_treated_like_any_other() {
+async fn a_large_graph_is_pinned_and_released_in_steps() {
     let node = lone_node(HOUR).await;
     let profile = Profile { chunk_bytes: 4, links_per_node: 1_000, ..Profile::default() };
     let mut builder = FileBuilder::new(profile);
@@ -141,28 +185,17 @@ async fn a_graph_too_large_for_one_command_is_pinned_in_steps_and_treated_like_a
 
     let mut calls = 0;
     let written = loop {
-        match node.pin_with_links(root, PinMode::Recursive, Duration::from_millis(30)).await.expect("whole") {
+        match attempt(&node, root, Duration::ZERO).await.expect("whole") {
             Pinning::Done(written) => break written,
             Pinning::GoesOn { .. } => calls += 1,
         }
     };
     assert_eq!((written.outcome, 0 < calls), (Outcome::Pinned, true));
-    match node.pin_with_links(root, PinMode::Recursive, HOUR).await {
+    match attempt(&node, root, HOUR).await {
         Ok(Pinning::Done(again)) => assert_eq!(again.outcome, Outcome::AlreadyPinned),
         other => panic!("{other:?}"),
     }
-    let pinned = async || {
-        let (mut pins, mut after) = (Vec::new(), None);
-        loop {
-            let page = node.pins(after, 1_000, Consistency::default()).await.expect("listed").value;
-            pins.extend(page.pins);
-            after = page.next;
-            if after.is_none() {
-                return pins;
-            }
-        }
-    };
-    assert_eq!(pinned().await, [(root, PinMode::Recursive)]);
+    assert_eq!(pinned_roots(&node).await, [root]);
     let holders = node.holders(leaf, None, 10, Consistency::default()).await.expect("listed").value.items;
     let [(pin, Codec::RAW)] = holders[..] else { panic!("{holders:?}") };
     let record = node.gradual_pin(pin, Consistency::default()).await.expect("read").value.expect("it exists");
@@ -170,9 +203,9 @@ async fn a_graph_too_large_for_one_command_is_pinned_in_steps_and_treated_like_a
     assert_eq!(node.delete(leaf).await.expect("answered").outcome, Outcome::HeldByPin);
     assert_eq!(node.collectable(None, 1_000).await.expect("listed").blocks, 0);
 
-    assert_eq!(node.unpin(root, PinMode::Recursive).await.expect("unpinned").outcome, Outcome::Unpinned);
-    assert_eq!(pinned().await, []);
-    assert_eq!(node.unpin(root, PinMode::Recursive).await.expect("answered").outcome, Outcome::NotPinned);
+    assert_eq!(unpin(&node, root).await, Some(PinExtent::Recursive));
+    assert_eq!(pinned_roots(&node).await, []);
+    assert_eq!(unpin(&node, root).await, None);
     // The leader gives back what the request had no time for.
     until(async || node.shared.rows.gradual_pin(&pin).expect("readable").value.is_none()).await;
     assert_eq!(node.delete(leaf).await.expect("answered").outcome, Outcome::Deleted);
@@ -188,9 +221,8 @@ async fn a_gradual_pin_names_what_it_lacks_and_goes_on_when_that_is_there() {
         node.put(block.clone()).await.expect("put");
     }
     let name = Label::new("backup").expect("short");
-    let open = || node.open_pin(root, PinMode::Recursive, name.clone(), Notes::default());
-    let opened = open().await.expect("opened");
-    let again = open().await.expect("opened");
+    let opened = open(&node, root, PinMode::Recursive, name.clone()).await;
+    let again = open(&node, root, PinMode::Recursive, name.clone()).await;
     assert_eq!((again.pin, opened.existed, again.existed), (opened.pin, false, true));
     match node.advance_pin(opened.pin, HOUR).await {
         Err(PinError::Incomplete { missing, .. }) => {
@@ -202,7 +234,7 @@ async fn a_gradual_pin_names_what_it_lacks_and_goes_on_when_that_is_there() {
     node.put(lacking.clone()).await.expect("put");
     assert!(matches!(node.advance_pin(opened.pin, HOUR).await, Ok(PinProgress::Complete { .. })));
     // A pin with a name is its owner's.
-    assert_eq!(node.unpin(root, PinMode::Recursive).await.expect("answered").outcome, Outcome::NotPinned);
+    assert_eq!(unpin(&node, root).await, None);
     let listed = node.all_pins(None, 10, Consistency::default()).await.expect("listed").value.items;
     assert!(matches!(&listed[..], [ListedPin::Gradual { id, pin }] if *id == opened.pin && pin.name == name));
     assert!(matches!(node.release_pin(opened.pin, HOUR).await, Ok(ReleaseProgress::Released { .. })));
@@ -224,7 +256,7 @@ async fn few_steps_are_in_vain_while_links_are_read() {
     for written in node.put_many(blocks.into_iter().map(|named| named.block).collect()).await {
         written.expect("put");
     }
-    let opened = node.open_pin(root, PinMode::Recursive, Label::default(), Notes::default()).await.expect("opened");
+    let opened = open(&node, root, PinMode::Recursive, Label::default()).await;
     // Without time, each call takes one step.
     let mut steps = 1;
     while let PinProgress::GoesOn { .. } =
@@ -245,16 +277,16 @@ async fn a_pin_in_vain_leaves_a_pin_with_notes_that_waits_for_blocks() {
     }
     let label = |text| Label::new(text).expect("short");
     let notes = Notes::new([(label("ordered by"), label("somebody"))].into()).expect("few");
-    let ordered = node.open_pin(root, PinMode::Recursive, Label::default(), notes).await.expect("opened").pin;
-    let in_vain = node.pin_with_links(root, PinMode::Recursive, HOUR).await;
+    let ordered = open_old_pin(&node, root, Label::default(), notes).await;
+    let in_vain = attempt(&node, root, HOUR).await;
     assert!(matches!(in_vain, Err(PinError::Incomplete { .. })));
     let found = node.gradual_pin(ordered, Consistency::default()).await.expect("read").value;
     assert_eq!(found.map(|pin| pin.phase), Some(PinPhase::Filling));
 
     // A pin without notes is given up.
-    let name = label("backup");
-    let opened = node.open_pin(root, PinMode::Recursive, name.clone(), Notes::default()).await.expect("opened").pin;
-    let in_vain = node.pin_named(root, PinMode::Recursive, name, HOUR).await;
+    let opened = open_old_pin(&node, root, label("backup"), Notes::default()).await;
+    let request = NewPin::new(PinRoot::any(root), PinMode::Recursive, label("backup"), Notes::default());
+    let in_vain = node.pin_set().attempt_pin(None, request, Instant::now() + HOUR).await;
     assert!(matches!(in_vain, Err(PinError::Incomplete { .. })));
     let found = node.gradual_pin(opened, Consistency::default()).await.expect("read").value;
     assert!(found.is_none_or(|pin| pin.phase == PinPhase::Releasing));
@@ -266,7 +298,7 @@ async fn a_publication_ends_an_import_and_moves_a_reference_together_or_not_at_a
     let node = lone_node(HOUR).await;
     let import = node.open_import().await.expect("opened");
     node.put(block(1)).await.expect("put");
-    let opened = node.open_pin(leaf(1), PinMode::Direct, Label::default(), Notes::default()).await.expect("opened");
+    let opened = open(&node, leaf(1), PinMode::Direct, Label::default()).await;
     let (name, target) = (Label::new("latest").expect("short"), Target(Cid::v1(Codec::RAW, leaf(1).multihash)));
     let change = |expected: &Option<Target>, target: &Option<Target>| ReferenceChange {
         name: name.clone(),
@@ -325,11 +357,11 @@ async fn a_block_that_its_codec_does_not_explain_is_named() {
     let node = lone_node(HOUR).await;
     node.put(block(1)).await.expect("put");
     let vertex = Vertex { multihash: *block(1).multihash(), codec: Codec::DAG_PB };
-    match node.pin_with_links(vertex, PinMode::Recursive, HOUR).await {
+    match attempt(&node, vertex, HOUR).await {
         Err(PinError::Links { vertex: named, .. }) => assert_eq!(named, vertex),
         other => panic!("{other:?}"),
     }
-    assert!(matches!(node.pin_with_links(vertex, PinMode::Direct, HOUR).await, Ok(Pinning::Done(_))));
+    assert!(matches!(pin(&node, vertex, PinMode::Direct).await, Ok(PinOutcome::Pinned)));
     node.shutdown().await;
 }
 
@@ -339,7 +371,6 @@ async fn an_import_that_lives_is_kept_beyond_its_lease_and_one_that_was_dropped_
     node.put(block(1)).await.expect("put");
     let (kept, dropped) = (node.open_import().await.expect("opened"), node.open_import().await.expect("opened"));
     drop(dropped);
-    let open = || node.shared.rows.imports().expect("readable").value;
     until(async || open().len() == 1).await;
     assert!(open().last_kept(&kept.id()).is_some_and(|at| kept.id().opened < at), "it was kept meanwhile");
     assert!(kept.is_kept());
@@ -365,7 +396,7 @@ async fn a_pin_takes_hold_of_a_block_that_came_while_others_are_absent() {
     let node = lone_node(HOUR).await;
     node.put(block(0)).await.expect("put");
     node.link(root(), Links::new([leaf(1), leaf(2)]).expect("few")).await.expect("linked");
-    let opened = node.open_pin(root(), PinMode::Recursive, Label::default(), Notes::default()).await.expect("opened");
+    let opened = open(&node, root(), PinMode::Recursive, Label::default()).await;
     assert!(matches!(node.advance_pin(opened.pin, HOUR).await, Err(PinError::Incomplete { .. })));
     node.put(block(1)).await.expect("put");
     let held = || node.shared.rows.gradual_pin(&opened.pin).expect("readable").value.map(|pin| pin.blocks);
@@ -382,18 +413,38 @@ async fn the_leader_converts_an_earlier_pin_and_a_pin_above_gets_its_exact_size(
     let above = Vertex { codec: Codec::DAG_PB, ..leaf(3) };
     node.link(root(), Links::new([leaf(1), leaf(2)]).expect("few")).await.expect("linked");
     node.link(above, Links::new([root(), leaf(1)]).expect("few")).await.expect("linked");
-    let old = node.open_pin(root(), PinMode::Recursive, Label::default(), Notes::default()).await.expect("opened").pin;
+    let old = open_old_pin(&node, root(), Label::default(), Notes::default()).await;
     node.advance_pin(old, HOUR).await.expect("complete");
     let is_private = || node.shared.rows.gradual_pin(&old).expect("readable").value.expect("set").needs_converting();
     assert!(is_private());
-    node.finish_upgrade().await.expect("alone");
     until(async || !is_private()).await;
 
-    node.pin_set().add(&Cid::v1(above.codec, above.multihash), &crate::PinOptions::default()).await.expect("pinned");
+    node.pin_set().add(&Cid::v1(above.codec, above.multihash), &PinOptions::default()).await.expect("pinned");
     node.release_pin(old, HOUR).await.expect("released");
     let pins = node.pin_set().covering(leaf(2).multihash, None, 10).await.expect("listed").value.pins;
     let told: Vec<_> = pins.iter().map(|pin| (pin.root.vertex(), pin.progress.map(|held| held.bytes))).collect();
     assert_eq!(told, [(above, Some(4 * 300))]);
+    node.shutdown().await;
+}
+
+#[tokio::test(crate = "virtual_time")]
+async fn a_stored_immediate_pin_is_listed_keeps_its_blocks_and_can_be_removed() {
+    let node = lone_node(HOUR).await;
+    for seed in 0..2 {
+        node.put(block(seed)).await.expect("put");
+    }
+    node.link(root(), Links::new([leaf(1)]).expect("few")).await.expect("linked");
+    let stored = node.command_once(None, Command::Pin { root: root(), mode: PinMode::Recursive }).await;
+    assert_eq!(stored.expect("applied").outcome, Outcome::Pinned);
+
+    assert_eq!(pinned_roots(&node).await, [root()]);
+    let listed = node.pin_set().of(&cid(root())).await.expect("listed");
+    assert_eq!(Vec::from_iter(listed.iter().map(|pin| pin.id)), [None]);
+    assert_eq!(node.collect(None, 100).await.expect("collected").blocks, 0);
+
+    assert_eq!(unpin(&node, root()).await, Some(PinExtent::Recursive));
+    assert_eq!(pinned_roots(&node).await, []);
+    assert_eq!(node.collect(None, 100).await.expect("collected").blocks, 2);
     node.shutdown().await;
 }
 

@@ -48,7 +48,6 @@ async fn upload(node: &Node, blocks: Vec<Block>) -> u64 {
 async fn the_pin_of_a_chain_reads_each_block_once_and_takes_few_entries() {
     let node = lone_node(HOUR).await;
     // After a garbage collection, an open import makes ordinary reads renew their blocks.
-    node.finish_upgrade().await.expect("alone");
     node.collect(None, 100).await.expect("collected");
     let (mut blocks, mut links) = (Vec::new(), Vec::new());
     for _ in 0..2_000 {

@@ -2,8 +2,7 @@
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::{
-    ClusterVersion, GraphOutcome, Label, Links, NewPin, Notes, PinId, PinMode, PinPhase, PinRoot, RequestCommand,
-    Vertex,
+    GraphOutcome, Label, Links, NewPin, Notes, PinId, PinMode, PinPhase, PinRoot, RequestCommand, Vertex,
 };
 use blockraft_wire::client::PinOptions;
 
@@ -13,10 +12,9 @@ use crate::pins::order::{Order, OrderError};
 use crate::testing::settle::until;
 use crate::testing::virtual_time;
 
-pub(crate) async fn upgraded_node() -> Node {
+pub(crate) async fn node_with_block() -> Node {
     let node = lone_node(HOUR).await;
     node.put(block(0)).await.expect("put");
-    node.require_version(ClusterVersion::Upkeep).await.expect("alone");
     node
 }
 
@@ -45,7 +43,7 @@ async fn chain(node: &Node) -> [PinId; 3] {
 
 #[tokio::test(crate = "virtual_time")]
 async fn the_leader_finishes_a_replacement_without_http() {
-    let node = upgraded_node().await;
+    let node = node_with_block().await;
     let [first, second, third] = chain(&node).await;
     assert_eq!(phase(&node, first), Some(PinPhase::Complete));
     node.put(block(2)).await.expect("put");
@@ -64,7 +62,7 @@ async fn a_pin_that_is_requested_again_outlasts_earlier_replacements() {
         ("add, and replace again", [false, false]),
         ("refused order", [false, false]),
     ] {
-        let node = upgraded_node().await;
+        let node = node_with_block().await;
         let ([first, second, third], pins) = (chain(&node).await, node.pin_set());
         let (root, named) = (cid(leaf(0)), PinOptions::default().named("site"));
         match request {
@@ -98,7 +96,7 @@ async fn a_pin_that_is_requested_again_outlasts_earlier_replacements() {
 
 #[tokio::test(crate = "virtual_time")]
 async fn the_leader_abandons_the_pin_of_a_broken_request_and_keeps_an_order() {
-    let node = upgraded_node().await;
+    let node = node_with_block().await;
     node.link(root(), Links::new([leaf(1)]).expect("few")).await.expect("linked");
     let ordered = node.pin_set().place(order(root())).await.expect("placed");
     let request = NewPin::new(PinRoot::for_cid(&cid(root())), PinMode::Recursive, Label::default(), Notes::default());
