@@ -59,7 +59,7 @@ pub enum PinError {
         vertex: Vertex,
         /// The reason.
         #[source]
-        source: LinksError,
+        source: Box<LinksError>,
     },
     /// A pin with the same root, mode and name has other notes, and stays as it is.
     #[error("the pin exists with other metadata: remove the pin first, or choose another name")]

@@ -10,7 +10,7 @@ use crate::pins::graph::PinError;
 pub(crate) fn links_of(vertex: Vertex, bytes: &[u8]) -> Result<Links, PinError> {
     let (vertex, limits) = (Vertex { codec: StandIn::unmarked(vertex.codec), ..vertex }, LinksLimits::WIDE);
     let found = links(vertex.codec, bytes, limits).and_then(|cids| stored(cids, limits));
-    let found = found.map_err(|source| PinError::Links { vertex, source })?;
+    let found = found.map_err(|source| PinError::Links { vertex, source: Box::new(source) })?;
     Links::wide(found.iter().filter_map(Vertex::of)).map_err(|_| PinError::TooLarge)
 }
 

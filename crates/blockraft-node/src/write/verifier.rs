@@ -19,7 +19,7 @@ use crate::runtime;
 use crate::write::put_timer::PutTimer;
 
 /// Bytes, with the multihash claimed by their sender.
-pub type Said = (Multihash, Bytes);
+pub(crate) type Said = (Multihash, Bytes);
 
 /// Checks bytes against their multihashes.
 ///

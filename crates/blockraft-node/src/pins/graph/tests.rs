@@ -371,8 +371,9 @@ async fn an_import_that_lives_is_kept_beyond_its_lease_and_one_that_was_dropped_
     node.put(block(1)).await.expect("put");
     let (kept, dropped) = (node.open_import().await.expect("opened"), node.open_import().await.expect("opened"));
     drop(dropped);
-    until(async || open().len() == 1).await;
-    assert!(open().last_kept(&kept.id()).is_some_and(|at| kept.id().opened < at), "it was kept meanwhile");
+    let imports = || node.shared.rows.imports().expect("readable").value;
+    until(async || imports().len() == 1).await;
+    assert!(imports().last_kept(&kept.id()).is_some_and(|at| kept.id().opened < at), "it was kept meanwhile");
     assert!(kept.is_kept());
     assert!(matches!(node.collect(None, 100).await, Err(CollectError::Held)));
     kept.end().await.expect("it was open still");
