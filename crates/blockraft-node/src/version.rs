@@ -5,12 +5,13 @@ use blockraft_member::write_error::WriteError;
 use tokio::time::timeout;
 
 use crate::node::Node;
+use crate::read::reader::Reader;
 
 impl Node {
     /// The version of the log commands and rules in use, as far as this node has applied the log.
     #[must_use]
     pub fn cluster_version(&self) -> ClusterVersion {
-        self.shared.rows.cluster_version().map(|version| version.value).unwrap_or_default()
+        self.shared.reader.cluster_version()
     }
 
     /// Waits until this node has applied at least `version`. The leader raises the version as soon as it has a quorum.
@@ -20,17 +21,22 @@ impl Node {
     /// # Errors
     /// [`WriteError::NotProposed`] after the request timeout. The call may be repeated after any error.
     pub async fn require_version(&self, version: ClusterVersion) -> Result<(), WriteError> {
-        if version <= self.cluster_version() {
-            return Ok(());
+        let applied = timeout(self.shared.request_timeout, self.shared.reader.await_version(version));
+        Box::pin(applied).await.map_err(|_| self.unwritten())?
+    }
+}
+
+impl Reader {
+    /// Waits without a timeout, and fails only if the node stops.
+    pub(crate) async fn await_version(&self, version: ClusterVersion) -> Result<(), WriteError> {
+        let mut index = self.driver.applied_index();
+        while self.cluster_version() < version {
+            index = self.driver.wait_applied(index.next()).await.map_err(|_| WriteError::Stopping)?;
         }
-        let driver = &self.shared.driver;
-        let applied = async {
-            let mut index = driver.applied_index();
-            while self.cluster_version() < version {
-                index = driver.wait_applied(index.next()).await.map_err(|_| WriteError::Stopping)?;
-            }
-            Ok(())
-        };
-        Box::pin(timeout(self.shared.request_timeout, applied)).await.map_err(|_| self.unwritten())?
+        Ok(())
+    }
+
+    fn cluster_version(&self) -> ClusterVersion {
+        self.rows.cluster_version().map(|version| version.value).unwrap_or_default()
     }
 }

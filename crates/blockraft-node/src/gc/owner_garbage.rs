@@ -8,6 +8,7 @@
 use std::collections::BTreeMap;
 
 use blockraft_blocks::Multihash;
+use blockraft_catalog::ClusterVersion;
 use blockraft_catalog::{AsOf, CatalogReader, Owner, RowPage, Waste};
 use blockraft_member::consistency::Consistency;
 use blockraft_types::LogIndex;
@@ -84,7 +85,7 @@ impl Node {
     ) -> Result<(Sweep, Vec<Multihash>), CollectError> {
         if after.is_none() {
             // The usage that an earlier release has recorded is converted with the cluster version.
-            self.shared.writer.wait_for_version().await?;
+            self.require_version(ClusterVersion::NEWEST).await?;
             let record = self.owner(owner, Consistency::Linearizable).await?.value;
             if record.is_none_or(|record| record.usage.uploaded_blocks == 0) {
                 return Ok((Sweep::default(), Vec::new()));

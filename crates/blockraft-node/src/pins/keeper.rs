@@ -4,6 +4,7 @@ use core::time::Duration;
 use std::sync::{Arc, Weak};
 
 use async_trait::async_trait;
+use blockraft_catalog::ClusterVersion;
 use blockraft_catalog::{GraphCommand, GraphOutcome, Links, PinId, Vertex};
 use blockraft_keeper::{ClockHost, Filled, Host, KeeperError, Replica, Rows, expire_pins, lead, report_clock};
 use blockraft_member::consistency::Consistency;
@@ -24,15 +25,13 @@ use crate::swarm::janitor::Janitor;
 
 /// Reports the clock, and runs the chores whenever the node leads, until the node has stopped.
 pub(crate) async fn keep_pins(shared: Weak<Shared>) {
-    let Some((roles, writer)) = shared.upgrade().map(|shared| (shared.driver.roles(), shared.writer.clone())) else {
+    let Some((roles, reader)) = shared.upgrade().map(|shared| (shared.driver.roles(), shared.reader.clone())) else {
         return;
     };
     // The tasks choose their commands by reading the catalog, which an earlier release may have left without a pin index,
     // and with unconverted usage.
-    while let Err(error) = writer.wait_for_version().await {
-        if error == WriteError::Stopping {
-            return;
-        }
+    if reader.await_version(ClusterVersion::NEWEST).await.is_err() {
+        return;
     }
     let Some(clock) = shared.upgrade().map(|shared| Arc::new(KeeperHost::of(&shared))) else { return };
     let mut roles = runtime::task_roles(roles);

@@ -146,11 +146,6 @@ impl Writer {
         (writer, queue)
     }
 
-    /// Waits until this node has applied the newest cluster version.
-    pub(crate) async fn wait_for_version(&self) -> Result<(), WriteError> {
-        Ok(())
-    }
-
     /// The length limit for blocks.
     pub(crate) const fn block_limits(&self) -> BlockLimits {
         self.limits.blocks
