@@ -115,10 +115,6 @@ impl Inbox {
     }
 }
 
-/// The names of the first release.
-#[doc(hidden)]
-pub use self::{ConnectionEnded as SessionEnded, FrameSender as Session};
-
 impl FrameSender {
     /// The peer of the connection.
     #[must_use]

@@ -85,6 +85,4 @@ pub use policy::{AdmitAll, IdentityPolicy, IdentityRefusal};
 pub use probe::Probe;
 pub use send::SendError;
 pub use status::{CertificateEnds, PathStatus, PeerStatus};
-#[doc(hidden)]
-pub use transport::AWAITS_ADMISSION;
 pub use transport::{Incoming, Transport};

@@ -8,7 +8,6 @@ use bytes::Bytes;
 
 use crate::address::PeerAddress;
 use crate::bulk::{Bulk, BulkError};
-pub use crate::connect_failure::AWAITS_ADMISSION;
 use crate::connect_failure::ConnectFailure;
 use crate::peer::Peer;
 use crate::probe::Probe;
@@ -86,8 +85,8 @@ pub trait Transport: Send + Sync + Debug + 'static {
 
     /// The newest version of the messages above the transport that both this node and `peer` speak.
     ///
-    /// Without an exchange of versions between the ends, a transport keeps the default of 1, which every release
-    /// speaks. The node then asks the peer itself.
+    /// Without an exchange of versions between the ends, a transport keeps the default of 1. The node then asks
+    /// the peer itself.
     fn wire_version(&self, _peer: NodeId) -> u16 {
         1
     }
@@ -116,10 +115,10 @@ pub trait Transport: Send + Sync + Debug + 'static {
 
     /// The typed form of [`connect_failure`](Self::connect_failure), and the one that nodes call.
     ///
-    /// The default wraps the result of `connect_failure`. Implement this method if the transport can tell the
+    /// By default, every failure is [`ConnectFailure::Other`]. Implement this method if the transport can tell the
     /// [causes](ConnectFailure) apart. A wrapper passes both calls through.
     fn connect_error(&self, peer: NodeId) -> Option<ConnectFailure> {
-        self.connect_failure(peer).map(ConnectFailure::from_text)
+        self.connect_failure(peer).map(ConnectFailure::Other)
     }
 
     /// Finds out who responds at `address`, within a bounded time, and without affecting any connection.

@@ -49,7 +49,6 @@ pub mod lost_tail;
 pub mod membership;
 pub mod membership_change;
 pub mod message;
-pub mod mistakes;
 pub mod persist;
 pub mod position;
 pub mod role;
