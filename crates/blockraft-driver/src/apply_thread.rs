@@ -1,6 +1,7 @@
 //! Applies committed entries and answers their callers, on a thread of its own or on the loop's.
 
 use core::cell::RefCell;
+use core::fmt;
 use core::ops::ControlFlow;
 use std::collections::VecDeque;
 use std::io;
@@ -40,11 +41,17 @@ pub(crate) enum ApplyThread {
 
 /// A state machine whose jobs wait for [`run`](Self::run).
 #[derive(Default)]
-pub(crate) struct ApplyQueue {
+pub struct ApplyQueue {
     /// `None` after the end or a failure.
     applier: Mutex<Option<Box<dyn Apply>>>,
     jobs: Mutex<VecDeque<Job>>,
     changed: Notify,
+}
+
+impl fmt::Debug for ApplyQueue {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ApplyQueue").finish_non_exhaustive()
+    }
 }
 
 impl ApplyQueue {
@@ -55,8 +62,8 @@ impl ApplyQueue {
         ApplyThread::Polled(Arc::clone(self))
     }
 
-    /// Awaits `ready` before each job, and ends with the state machine.
-    pub(crate) async fn run<R: Future>(self: Arc<Self>, mut ready: impl FnMut(ApplyJob<'_>) -> R) {
+    /// Awaits `ready` before each job, and ends with the state machine. Poll it only after the driver has started.
+    pub async fn run<R: Future>(self: Arc<Self>, mut ready: impl FnMut(ApplyJob<'_>) -> R) {
         while self.applier.lock().as_deref().map(|applier| join_front(applier, &mut self.jobs.lock())).is_some() {
             let Some(ready) = self.jobs.lock().front().map(|job| ready(job.kind())) else {
                 self.changed.notified().await;

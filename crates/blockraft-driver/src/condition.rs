@@ -112,7 +112,7 @@ impl Reports {
         self.members.get(&node).is_some_and(keeps_up)
     }
 
-    /// Whether nothing is known that would keep `node` from leading. Earlier releases send no reports.
+    /// Whether nothing is known that would keep `node` from leading. A member without a report counts as fit.
     pub(crate) fn is_fit(&self, node: NodeId) -> bool {
         self.members.get(&node).is_none_or(|report| !report.condition.is_obstructed && self.keeps_up(node))
     }

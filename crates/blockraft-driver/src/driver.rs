@@ -5,7 +5,7 @@
 //! hands the work to another thread.
 
 mod alarms;
-mod future;
+pub(crate) mod future;
 
 use core::ops::ControlFlow;
 use core::time::Duration;
@@ -188,7 +188,6 @@ impl Driver {
             node,
             group,
             inbox: Arc::new(Inbox::new(config.messages_max, config.message_bytes_max)),
-            outbox: Arc::downgrade(&outbox),
             refusals: 0.into(),
             room: Room {
                 proposals: Arc::new(Semaphore::new(config.proposals_max)),

@@ -7,7 +7,7 @@ use core::future::Future;
 use core::panic::RefUnwindSafe;
 use core::sync::atomic::{AtomicU64, Ordering};
 use std::collections::BTreeSet;
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
 use blockraft_core::Transit;
@@ -24,7 +24,7 @@ use crate::change::ChangeError;
 use crate::condition::{Condition, LeaderChoice};
 use crate::gate::AppendGate;
 use crate::inbox::{Inbox, Item};
-use crate::outbox::{Dispatch, Outbox};
+use crate::outbox::Dispatch;
 use crate::proposal::{Committed, NotProposed, ProposeError, Unknown};
 use crate::proposals::{Promise, Proposals};
 use crate::read::{Following, ReadError};
@@ -301,25 +301,6 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
         if is_taken { Dispatch::Queued } else { Dispatch::Dropped }
     }
 
-    /// Hands in a message of the member `from`; the caller vouches that the transport proved the sender's identity.
-    ///
-    /// Prefer [`deliver`](Self::deliver). **An id doesn't tell a member from a node that lost its data**, whose vote can
-    /// lose acknowledged writes. If the outbox [knows its peers](Outbox::connected_peers), a message counts only while
-    /// the configuration's incarnation is connected. That costs a look-up for each message, and misses a message whose
-    /// sender has since been replaced by that incarnation. With any other outbox, the caller must compare the sender's
-    /// incarnation with [`memberships`](Self::memberships).
-    ///
-    /// Never waits: when too many messages wait already, the message is dropped, as by a network.
-    #[deprecated(since = "0.3.0", note = "a wiped member's vote can lose writes: use `deliver` or `receive_from`")]
-    pub fn receive(&self, from: NodeId, message: Message, bodies: Vec<Bytes>) -> Dispatch {
-        if let Some(peers) = self.shared.outbox.upgrade().and_then(|outbox| outbox.connected_peers())
-            && !peers.into_iter().any(|peer| peer.node == from && self.shared.admits(peer))
-        {
-            return Dispatch::Dropped;
-        }
-        if self.shared.inbox.push_message(from, message, bodies) { Dispatch::Queued } else { Dispatch::Dropped }
-    }
-
     /// Reports that a large message of `term`, to or from `peer`, is progressing, which postpones election timeouts.
     ///
     /// Never waits: the report is dropped when too many messages are queued.
@@ -458,8 +439,6 @@ pub(crate) struct Shared<O, E> {
     pub(crate) node: NodeId,
     pub(crate) group: GroupId,
     pub(crate) inbox: Arc<Inbox<O, E>>,
-    /// Weak, so that a handle of a stopped driver keeps no transport open.
-    pub(crate) outbox: Weak<dyn Outbox>,
     /// How often another incarnation of a member was refused.
     pub(crate) refusals: AtomicU64,
     pub(crate) room: Room,

@@ -205,13 +205,14 @@ pub use blockraft_core::ready::{ChangeAnswer, ChangeOutcome, InForce, Standing};
 pub use blockraft_core::{ChangeTicket, ProposalTicket, ReadTicket, Snapshot, SnapshotOffer, Transit};
 
 #[doc(hidden)]
-pub use apply_thread::ApplyJob;
+pub use apply_thread::{ApplyJob, ApplyQueue};
 pub use change::ChangeError;
 pub use condition::Condition;
 #[doc(hidden)]
 pub use condition::LagLimit;
 pub use config::{CompactionPolicy, DriverConfig, ReplicaOptions};
 pub use contradiction::{Contradiction, Finding};
+pub use driver::future::{ApplyMode, FutureOptions};
 pub use driver::{Driver, DriverParts, StartError};
 pub use effect::{Alarm, ApplyRange, Effect, RangeRead};
 pub use event::Event;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use blockraft_frames::kind::CONTROL_FRAME_BYTES_MAX;
 use blockraft_frames::raft::{self, RaftMessage};
-use blockraft_transport::{Peer, Transport};
+use blockraft_transport::Transport;
 use blockraft_types::{GroupId, Message, NodeId};
 use bytes::Bytes;
 use tracing::warn;
@@ -26,14 +26,6 @@ pub trait Outbox: Debug + Send + Sync + 'static {
     /// A larger proposal is refused: in the log, it would block all later entries. A wrapper must forward this call.
     fn body_bytes_max(&self) -> u32 {
         u32::MAX
-    }
-
-    /// The peers with a connection now; by default `None`, for unknown.
-    ///
-    /// [`DriverHandle::receive`](crate::DriverHandle::receive) looks up the incarnation of each message's sender here.
-    /// A wrapper must forward this call, unless the program compares incarnations itself.
-    fn connected_peers(&self) -> Option<Vec<Peer>> {
-        None
     }
 }
 
@@ -84,10 +76,6 @@ impl Outbox for TransportOutbox {
 
     fn body_bytes_max(&self) -> u32 {
         CONTROL_FRAME_BYTES_MAX - APPEND_HEADER_BYTES_MAX
-    }
-
-    fn connected_peers(&self) -> Option<Vec<Peer>> {
-        Some(self.transport.peers().into_iter().filter_map(|status| status.connected).collect())
     }
 }
 

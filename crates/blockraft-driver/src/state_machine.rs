@@ -59,7 +59,7 @@ pub trait StateMachine: Send + 'static {
     /// Whether [`apply`](Self::apply) usually takes only microseconds for `entries`, and waits for no write to a
     /// disk. By default never.
     ///
-    /// A loop that [runs as a future](crate::Driver::start_as_future_with_apply_thread) applies such entries itself while
+    /// A loop that [runs as a future](crate::ApplyMode::Thread) applies such entries itself while
     /// the apply thread is idle, which saves two switches of threads. Meanwhile the driver sends no heartbeat. If that
     /// call fails, the loop also drops the state machine.
     fn is_quick(&self, _entries: &[Entry]) -> bool {

@@ -17,7 +17,8 @@ use std::sync::Arc;
 
 use blockraft_driver::log_thread::StartLogError;
 use blockraft_driver::{
-    AppendGate, Driver, DriverConfig, DriverHandle, DriverParts, LogThread, StartError, StateMachine,
+    AppendGate, ApplyMode, ApplyQueue, Driver, DriverConfig, DriverHandle, DriverParts, FutureOptions, LogThread,
+    StartError, StateMachine,
 };
 use blockraft_log::LogStore;
 use blockraft_member::inline_pending::InlinePending;
@@ -52,18 +53,20 @@ impl ConsensusLoop {
         inline: Arc<InlinePending>,
     ) -> Result<DriverHandle<SM, G>, StartError> {
         if runtime::is_simulated() {
-            let (now, ready) = (|| Instant::now().into_std(), move || ready_to_apply(Arc::clone(&inline)));
-            let (driver, turns, applier) =
-                Driver::start_as_futures(config, parts, now, |at| sleep_until(at.into()), ready)?;
+            let queue = Arc::<ApplyQueue>::default();
+            let options =
+                FutureOptions::new(ApplyMode::Queue(Arc::clone(&queue))).with_clock(|| Instant::now().into_std());
+            let (driver, turns) = Driver::start_as_future_with(config, parts, options, |at| sleep_until(at.into()))?;
             runtime::spawn(turns);
-            runtime::spawn(applier);
+            runtime::spawn(queue.run(move |_| ready_to_apply(Arc::clone(&inline))));
             return Ok(driver);
         }
         if self == Self::Thread {
             return Driver::start(config, parts);
         }
         let timer = |at: std::time::Instant| sleep(at.saturating_duration_since(std::time::Instant::now()));
-        let (driver, turns) = Driver::start_as_future_with_apply_thread(config, parts, timer)?;
+        let (driver, turns) =
+            Driver::start_as_future_with(config, parts, FutureOptions::new(ApplyMode::Thread), timer)?;
         runtime::spawn(turns);
         Ok(driver)
     }

@@ -9,7 +9,10 @@ use std::io;
 use std::sync::Arc;
 
 use blockraft_driver::rollback_check::RolledBack;
-use blockraft_driver::{Driver, DriverConfig, DriverHandle, DriverParts, LogThread, Standing, StartError, StopReason};
+use blockraft_driver::{
+    ApplyMode, ApplyQueue, Driver, DriverConfig, DriverHandle, DriverParts, FutureOptions, LogThread, Standing,
+    StartError, StopReason,
+};
 use blockraft_peers::guarded::Guarded;
 use blockraft_peers::known_members::{Disowned, KnownMembers};
 use blockraft_peers::witness_file::keep_marks;
@@ -257,23 +260,28 @@ impl<A: App> Member<A> {
         let start = move || -> Result<Started<A>, StartError> {
             if blocks {
                 let timer = |at: std::time::Instant| sleep(at.saturating_duration_since(std::time::Instant::now()));
-                let (driver, turns) = Driver::start_as_future_with_apply_thread(config, parts, timer)?;
+                let options = FutureOptions::new(ApplyMode::Thread);
+                let (driver, turns) = Driver::start_as_future_with(config, parts, options, timer)?;
                 return Ok((driver, Box::pin(turns)));
             }
             let now = || Instant::now().into_std();
             let timer = |at: std::time::Instant| sleep_until(at.into());
             let Some(delays) = delays else {
-                let (driver, turns) = Driver::start_as_future_with_clock(config, parts, now, timer)?;
+                let options = FutureOptions::new(ApplyMode::InLoop).with_clock(now);
+                let (driver, turns) = Driver::start_as_future_with(config, parts, options, timer)?;
                 return Ok((driver, Box::pin(turns)));
             };
+            let queue = Arc::<ApplyQueue>::default();
+            let options = FutureOptions::new(ApplyMode::Queue(Arc::clone(&queue))).with_clock(now);
+            let (driver, turns) = Driver::start_as_future_with(config, parts, options, timer)?;
             let mut counter = WorkCounter::default();
-            let (driver, turns, applies) = Driver::start_as_futures_by_job(config, parts, now, timer, move |job| {
+            let applies = queue.run(move |job| {
                 let work = counter.work_of(job);
                 if work != Work::Flush {
                     state.mark_busy();
                 }
                 delays.wait(work)
-            })?;
+            });
             Ok((driver, Box::pin(async { ((), ()) = tokio::join!(biased; turns, applies) })))
         };
         let (driver, turns) = self.blocking(start).await?.map_err(|error| match &error {

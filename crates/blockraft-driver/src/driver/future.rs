@@ -11,9 +11,9 @@ use std::sync::mpsc::{self, SendError};
 use std::thread::Builder;
 use std::time::Instant;
 
-use crate::apply_thread::{ApplyJob, ApplyQueue, ApplyThread};
+use crate::apply_thread::{ApplyQueue, ApplyThread};
 use crate::config::DriverConfig;
-use crate::driver::{Driver, DriverParts, Loop, PANICKED, StartApply, StartError, apply_in_loop, end};
+use crate::driver::{Driver, DriverParts, Loop, PANICKED, StartError, apply_in_loop, end};
 use crate::gate::AppendGate;
 use crate::handle::DriverHandle;
 use crate::inbox::Item;
@@ -38,94 +38,28 @@ impl Driver {
         parts: DriverParts<SM, G>,
         sleep_until: impl FnMut(Instant) -> S + Send,
     ) -> Result<(DriverHandle<SM, G>, impl Future<Output = ()> + Send), StartError> {
-        Self::future_with(config, parts, Instant::now, sleep_until, apply_in_loop)
+        Self::start_as_future_with(config, parts, FutureOptions::new(ApplyMode::InLoop), sleep_until)
     }
 
-    /// As [`start_as_future`](Self::start_as_future), with `now` as the only clock: for virtual time.
+    /// As [`start_as_future`](Self::start_as_future), with a choice of the clock and of where the state machine runs.
     ///
     /// # Errors
     ///
     /// See [`StartError`].
-    #[doc(hidden)]
-    pub fn start_as_future_with_clock<SM: StateMachine, G: AppendGate, S: Future + Send>(
+    pub fn start_as_future_with<SM: StateMachine, G: AppendGate, S: Future + Send>(
         config: DriverConfig,
         parts: DriverParts<SM, G>,
-        now: fn() -> Instant,
-        sleep_until: impl FnMut(Instant) -> S + Send,
-    ) -> Result<(DriverHandle<SM, G>, impl Future<Output = ()> + Send), StartError> {
-        Self::future_with(config, parts, now, sleep_until, apply_in_loop)
-    }
-
-    /// As [`start_as_future`](Self::start_as_future), but the state machine has the thread `apply`, and may block. The
-    /// loop applies only entries that are [quick](StateMachine::is_quick).
-    ///
-    /// The future resolves after the last turn of the loop. [`DriverHandle::stopped`] also waits for the state machine.
-    ///
-    /// # Errors
-    ///
-    /// See [`StartError`].
-    pub fn start_as_future_with_apply_thread<SM: StateMachine, G: AppendGate, S: Future + Send>(
-        config: DriverConfig,
-        parts: DriverParts<SM, G>,
-        sleep_until: impl FnMut(Instant) -> S + Send,
-    ) -> Result<(DriverHandle<SM, G>, impl Future<Output = ()> + Send), StartError> {
-        Self::future_with(config, parts, Instant::now, sleep_until, ApplyThread::start_for_slow_jobs)
-    }
-
-    /// As [`start_as_future_with_clock`](Self::start_as_future_with_clock), but a second future stands in for the thread
-    /// `apply`. It awaits `ready` before each job.
-    ///
-    /// # Errors
-    ///
-    /// See [`StartError`].
-    #[doc(hidden)]
-    pub fn start_as_futures<SM: StateMachine, G: AppendGate, S: Future + Send, R: Future + Send>(
-        config: DriverConfig,
-        parts: DriverParts<SM, G>,
-        now: fn() -> Instant,
-        sleep_until: impl FnMut(Instant) -> S + Send,
-        mut ready: impl FnMut() -> R + Send,
-    ) -> Result<(DriverHandle<SM, G>, impl Future<Output = ()> + Send, impl Future<Output = ()> + Send), StartError>
-    {
-        Self::start_as_futures_by_job(config, parts, now, sleep_until, move |_| ready())
-    }
-
-    /// As [`start_as_futures`](Self::start_as_futures), but `ready` sees each job.
-    ///
-    /// # Errors
-    ///
-    /// See [`StartError`].
-    #[doc(hidden)]
-    pub fn start_as_futures_by_job<SM: StateMachine, G: AppendGate, S: Future + Send, R: Future + Send>(
-        config: DriverConfig,
-        parts: DriverParts<SM, G>,
-        now: fn() -> Instant,
-        sleep_until: impl FnMut(Instant) -> S + Send,
-        ready: impl FnMut(ApplyJob<'_>) -> R + Send,
-    ) -> Result<(DriverHandle<SM, G>, impl Future<Output = ()> + Send, impl Future<Output = ()> + Send), StartError>
-    {
-        let (raft, apply) = Self::assemble(config, parts, now, apply_in_loop)?;
-        let queue = Arc::<ApplyQueue>::default();
-        let (handle, turns) = Self::future_of(raft, queue.take_over(apply), sleep_until);
-        Ok((handle, turns, queue.run(ready)))
-    }
-
-    fn future_with<SM: StateMachine, G: AppendGate, S: Future + Send>(
-        config: DriverConfig,
-        parts: DriverParts<SM, G>,
-        now: fn() -> Instant,
-        sleep_until: impl FnMut(Instant) -> S + Send,
-        start_apply: StartApply<SM, G::Event>,
-    ) -> Result<(DriverHandle<SM, G>, impl Future<Output = ()> + Send), StartError> {
-        let (raft, apply) = Self::assemble(config, parts, now, start_apply)?;
-        Ok(Self::future_of(raft, apply, sleep_until))
-    }
-
-    fn future_of<SM: StateMachine, G: AppendGate, S: Future + Send>(
-        raft: Loop<SM::Output, G>,
-        apply: ApplyThread,
+        options: FutureOptions,
         mut sleep_until: impl FnMut(Instant) -> S + Send,
-    ) -> (DriverHandle<SM, G>, impl Future<Output = ()> + Send) {
+    ) -> Result<(DriverHandle<SM, G>, impl Future<Output = ()> + Send), StartError> {
+        let (raft, apply) = match options.apply {
+            ApplyMode::InLoop => Self::assemble(config, parts, options.now, apply_in_loop)?,
+            ApplyMode::Thread => Self::assemble(config, parts, options.now, ApplyThread::start_for_slow_jobs)?,
+            ApplyMode::Queue(queue) => {
+                let (raft, apply) = Self::assemble(config, parts, options.now, apply_in_loop)?;
+                (raft, queue.take_over(apply))
+            }
+        };
         let handle = DriverHandle::new(Arc::clone(&raft.shared));
         let first_tick = raft.clock.next();
         let mut polled = Polled { running: Some((raft, apply)), items: VecDeque::new() };
@@ -143,7 +77,44 @@ impl Driver {
             });
             turns.await;
         };
-        (handle, future)
+        Ok((handle, future))
+    }
+}
+
+/// The options of [`Driver::start_as_future_with`].
+#[derive(Debug)]
+pub struct FutureOptions {
+    apply: ApplyMode,
+    now: fn() -> Instant,
+}
+
+/// Where the state machine runs while the driver's loop is a future.
+#[derive(Debug)]
+#[non_exhaustive]
+pub enum ApplyMode {
+    /// In the loop, so it must never block.
+    InLoop,
+    /// On the thread `apply`, where it may block. The loop applies only entries that are [quick](StateMachine::is_quick).
+    ///
+    /// The future resolves after the last turn of the loop. [`DriverHandle::stopped`] also waits for the state machine.
+    Thread,
+    /// For simulations: in [`ApplyQueue::run`], which stands in for the thread `apply`.
+    #[doc(hidden)]
+    Queue(Arc<ApplyQueue>),
+}
+
+impl FutureOptions {
+    /// With the system's clock.
+    #[must_use]
+    pub const fn new(apply: ApplyMode) -> Self {
+        Self { apply, now: Instant::now }
+    }
+
+    /// Makes `now` the loop's only clock, for virtual time.
+    #[must_use]
+    pub const fn with_clock(mut self, now: fn() -> Instant) -> Self {
+        self.now = now;
+        self
     }
 }
 

@@ -3,10 +3,11 @@
 use core::time::Duration;
 
 use blockraft_log::{Anchor, Batch, FaultyLog, LogFaults, LogStore, MemoryDisk, MemoryLog};
+use blockraft_transport::Peer;
 use blockraft_types::message::{AppendEntries, StreamEpoch};
 use blockraft_types::{
-    BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, HardState, LogIndex, Message, NodeId, PersistNumber,
-    PersistTicket, Position, Term,
+    BodyDigest, BootNonce, ChainDigest, Entry, EntryHead, EntryKind, HardState, LogIndex, Message, NodeId,
+    PersistNumber, PersistTicket, Position, Term,
 };
 use bytes::Bytes;
 use tokio::time::timeout;
@@ -72,10 +73,10 @@ async fn contradict(member: &Handle, prev: Anchor, entries: &[Entry]) -> Contrad
         leader_commit: LogIndex::ZERO,
     };
     let bodies: Vec<Bytes> = entries.iter().map(|entry| entry.body.clone()).collect();
+    let leader = Peer { node: LEADER, incarnation: membership(3).incarnation(LEADER).unwrap(), boot: BootNonce(1) };
     let stopped = within(async {
         loop {
-            #[expect(deprecated, reason = "no member loses its data here")]
-            member.receive(LEADER, Message::AppendEntries(append.clone()), bodies.clone());
+            member.receive_from(leader, Message::AppendEntries(append.clone()), bodies.clone());
             if let Ok(reason) = timeout(Duration::from_millis(20), member.stopped()).await {
                 return reason;
             }

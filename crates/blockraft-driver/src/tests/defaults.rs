@@ -16,6 +16,7 @@ use blockraft_types::{BootNonce, Entry, EntryKind, Incarnation, LogIndex, Member
 use parking_lot::Mutex;
 
 use crate::config::{CompactionPolicy, DriverConfig};
+use crate::driver::future::{ApplyMode, FutureOptions};
 use crate::driver::{Driver, DriverParts};
 use crate::gate::OpenGate;
 use crate::handle::DriverHandle;
@@ -60,7 +61,7 @@ pub(super) fn a_restart_after_a_compaction_keeps_the_members() {
 
 #[test]
 pub(super) fn a_wiped_member_makes_no_quorum() {
-    for pump in [deliver as Pump, receive] {
+    for pump in [deliver as Pump, receive_from] {
         // The control: under its old incarnation the same node is counted.
         for (incarnation, is_counted) in [(99, false), (2, true)] {
             let mut group = Group { pump, ..Group::of(3, Stores::State) };
@@ -174,7 +175,8 @@ impl Group {
             state_machine: machine.clone(),
             gate: OpenGate,
         };
-        let started = Driver::start_as_future_with_clock(self.config, parts, || NOW.get(), |_| pending::<()>());
+        let options = FutureOptions::new(ApplyMode::InLoop).with_clock(|| NOW.get());
+        let started = Driver::start_as_future_with(self.config, parts, options, |_| pending::<()>());
         let (handle, turns) = started.unwrap();
         self.members.insert(id, Member { handle, transport, turns: Box::pin(turns) });
     }
@@ -254,11 +256,10 @@ fn deliver(handle: &Handle, incoming: Incoming) {
     handle.deliver(incoming);
 }
 
-#[expect(deprecated, reason = "released programs call `receive`")]
-fn receive(handle: &Handle, incoming: Incoming) {
+fn receive_from(handle: &Handle, incoming: Incoming) {
     let Incoming::Message { from, frame } = incoming else { return };
     for message in raft::decode(frame).unwrap() {
-        handle.receive(from.node, message.message, message.bodies);
+        handle.receive_from(from, message.message, message.bodies);
     }
 }
 

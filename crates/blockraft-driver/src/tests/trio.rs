@@ -17,6 +17,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until};
 
 use crate::config::DriverConfig;
+use crate::driver::future::{ApplyMode, FutureOptions};
 use crate::driver::{Driver, DriverParts};
 use crate::gate::OpenGate;
 use crate::handle::DriverHandle;
@@ -195,12 +196,13 @@ impl Trio {
                 (handle, Some(tokio::spawn(future)))
             }
             Threads::Apply => {
-                let (handle, future) = Driver::start_as_future_with_apply_thread(config, parts, timer).unwrap();
+                let (handle, future) =
+                    Driver::start_as_future_with(config, parts, FutureOptions::new(ApplyMode::Thread), timer).unwrap();
                 (handle, Some(tokio::spawn(future)))
             }
             Threads::Virtual => {
-                let now = || Instant::now().into_std();
-                let (handle, future) = Driver::start_as_future_with_clock(config, parts, now, timer).unwrap();
+                let options = FutureOptions::new(ApplyMode::InLoop).with_clock(|| Instant::now().into_std());
+                let (handle, future) = Driver::start_as_future_with(config, parts, options, timer).unwrap();
                 (handle, Some(tokio::spawn(future)))
             }
         };
@@ -271,13 +273,12 @@ pub(super) fn new_disk(group: GroupId, membership: &Membership) -> MemoryDisk {
     disk
 }
 
-#[expect(deprecated, reason = "released programs call `receive`")]
 async fn pump(transport: Arc<dyn Transport>, handle: Handle) {
     while let Some(incoming) = transport.receive().await {
         match incoming {
             Incoming::Message { from, frame } => {
                 for message in raft::decode(frame).unwrap() {
-                    handle.receive(from.node, message.message, message.bodies);
+                    handle.receive_from(from, message.message, message.bodies);
                 }
             }
             Incoming::Connected(peer) => drop(handle.peer_connected(peer.node)),
