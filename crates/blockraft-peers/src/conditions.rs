@@ -4,8 +4,7 @@
 //! "bP" | 4 | group: u32 | applied: u64 | flags: u8 | priority: i32, if flagged | room for later fields
 //! ```
 //!
-//! Numbers are little-endian. A report begins like a [part](crate::parts), because releases that read parts ignore an
-//! unknown kind of part without a warning. Release 0.6.0 knows the two lowest flags, and ignores the rest.
+//! Numbers are little-endian. A report begins like a [part](crate::parts). Readers ignore unknown flags and fields.
 
 use core::time::Duration;
 
@@ -32,7 +31,7 @@ pub async fn report_condition_with<SM: StateMachine, G: AppendGate>(
     loop {
         let mut condition = *conditions.borrow_and_update();
         let RoleStatus { leader, term, .. } = *roles.borrow_and_update();
-        if let Some(leader) = leader.filter(|leader| *leader != shared.own.node && reads_parts(&requests, *leader)) {
+        if let Some(leader) = leader.filter(|leader| *leader != shared.own.node) {
             condition.declines_leadership = declines_leadership();
             condition.has_chosen_leader = shared.driver.chosen_leader() == Some((leader, term));
             let _repeated_if_lost = shared.transport.send(leader, encode(shared.group, condition));
@@ -49,16 +48,11 @@ pub async fn report_condition_with<SM: StateMachine, G: AppendGate>(
 /// Tells `to`, ahead of an explicit transfer, to keep the leadership. A later report is lost if its sender stops at once.
 pub(crate) fn announce_choice<SM: StateMachine, G: AppendGate>(requests: &Requests<SM, G>, to: NodeId) {
     let shared = &requests.shared;
-    if shared.driver.priorities_differ() && reads_parts(requests, to) {
+    if shared.driver.priorities_differ() {
         let mut condition = *shared.driver.condition().borrow();
         condition.has_chosen_leader = true;
         let _later_reports_repeat_it = shared.transport.send(to, encode(shared.group, condition));
     }
-}
-
-fn reads_parts<SM: StateMachine, G: AppendGate>(requests: &Requests<SM, G>, node: NodeId) -> bool {
-    let shared = &requests.shared;
-    shared.rollback_guard.parts.since.is_some_and(|since| since <= shared.transport.wire_version(node))
 }
 
 fn encode(group: GroupId, condition: Condition) -> Bytes {

@@ -18,10 +18,8 @@ use parking_lot::Mutex;
 use tracing::debug;
 
 /// The bodies of open forwards, which share their memory with those forwards.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct ForwardedBodies {
-    /// The first wire version that fills in omitted bodies.
-    since: u16,
     /// This member's forwards, by the counters of their tickets.
     sent: Mutex<BTreeMap<u64, (BodyDigest, Bytes)>>,
     /// The forwards of other members that no append to their senders has contained yet.
@@ -53,10 +51,6 @@ pub(crate) struct Received {
 }
 
 impl ForwardedBodies {
-    pub(crate) fn new(since: u16) -> Self {
-        Self { since, sent: Mutex::default(), received: Mutex::default() }
-    }
-
     /// Records a batch that this member is about to forward, unless it is small.
     pub(crate) fn sent(&self, counter: u64, body: &Bytes) -> Option<Sent<'_>> {
         (OMITTED_BYTES_MIN <= body.len()).then(|| {
@@ -74,12 +68,12 @@ impl ForwardedBodies {
         })
     }
 
-    /// Omits the bodies that `to` has forwarded from an append to it. `wire_version` is that of `to`.
-    pub(crate) fn omit(&self, to: NodeId, message: &mut RaftMessage, wire_version: impl Fn() -> u16) {
+    /// Omits the bodies that `to` has forwarded from an append to it.
+    pub(crate) fn omit(&self, to: NodeId, message: &mut RaftMessage) {
         let Message::AppendEntries(append) = &mut message.message else { return };
         for (head, body) in append.heads.iter_mut().zip(&mut message.bodies) {
             let is_forwarded = OMITTED_BYTES_MIN <= body.len() && self.received.lock().remove(&Origin::of(to, body));
-            if is_forwarded && self.since <= wire_version() {
+            if is_forwarded {
                 head.body_bytes = 0;
                 body.clear();
             }

@@ -8,8 +8,9 @@
 //! meanwhile, the newcomer is no restart, and one of the two is a copy. The policy can then refuse the newcomer before it takes
 //! part. If the policy can't tell which is the copy, the newcomer waits for as long as the other process keeps returning.
 //!
-//! Without a policy, only versions are exchanged. The node then sees every peer at once, with version 1 until it greets.
+//! A peer whose newest version is below this node's oldest is never shown. Without a policy, only versions are checked.
 
+use core::ops::RangeInclusive;
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -23,13 +24,14 @@ use blockraft_types::NodeId;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::time::{Instant, timeout_at};
+use tracing::error;
 
 /// A transport that shows only admitted peers.
 #[derive(Debug)]
 pub struct Guarded {
     inner: Arc<dyn Transport>,
     policy: Option<Arc<dyn IdentityPolicy>>,
-    newest_version: u16,
+    versions: RangeInclusive<u16>,
     links: Mutex<BTreeMap<NodeId, Link>>,
     /// The peers whose next connection may come from a dial of this node.
     dialled: Mutex<BTreeSet<NodeId>>,
@@ -50,49 +52,54 @@ struct Takeover {
 #[derive(Clone, Copy, Debug)]
 struct Link {
     peer: Peer,
-    /// The common version, once both ends have greeted.
-    version: Option<u16>,
+    greeting: Greeting,
     notified: Instant,
-    /// The time from the last notice to the next.
-    pause: Duration,
     /// The kind of the last notice from the peer.
     heard: Option<u8>,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Greeting {
+    Awaited,
+    /// Both ends have greeted, and this is their newest common version.
+    Accepted(u16),
+    TooOld,
+}
+
 impl Link {
     fn next_repeat(&self) -> Option<Instant> {
-        if self.version.is_some() { None } else { self.notified.checked_add(self.pause) }
+        if self.greeting == Greeting::Awaited { self.notified.checked_add(REPEAT_INTERVAL) } else { None }
     }
 }
 
 impl Guarded {
-    /// Shows the peers that `policy` admits, once they have greeted. Notices are handled only while somebody receives.
+    /// Shows the peers that `policy` admits, once they have greeted with at least the oldest of `versions`.
+    ///
+    /// Notices are handled only while somebody receives.
     #[must_use]
-    pub fn new(inner: Arc<dyn Transport>, policy: Arc<dyn IdentityPolicy>, newest_version: u16) -> Self {
-        Self {
-            inner,
-            policy: Some(policy),
-            newest_version,
-            links: Mutex::default(),
-            dialled: Mutex::default(),
-            takeovers: Mutex::default(),
-        }
+    pub fn new(inner: Arc<dyn Transport>, policy: Arc<dyn IdentityPolicy>, versions: RangeInclusive<u16>) -> Self {
+        Self::with_policy(inner, Some(policy), versions)
     }
 
-    /// Adds only the exchange of versions, and returns `inner` itself if it has one.
+    /// Adds only the check of versions, and returns `inner` itself if it exchanges them.
     #[must_use]
-    pub fn versions_only(inner: Arc<dyn Transport>, newest_version: u16) -> Arc<dyn Transport> {
-        if inner.exchanges_versions() {
-            return inner;
-        }
-        Arc::new(Self {
+    pub fn versions_only(inner: Arc<dyn Transport>, versions: RangeInclusive<u16>) -> Arc<dyn Transport> {
+        if inner.exchanges_versions() { inner } else { Arc::new(Self::with_policy(inner, None, versions)) }
+    }
+
+    fn with_policy(
+        inner: Arc<dyn Transport>,
+        policy: Option<Arc<dyn IdentityPolicy>>,
+        versions: RangeInclusive<u16>,
+    ) -> Self {
+        Self {
             inner,
-            policy: None,
-            newest_version,
+            policy,
+            versions,
             links: Mutex::default(),
             dialled: Mutex::default(),
             takeovers: Mutex::default(),
-        })
+        }
     }
 
     /// As [`Transport::receive`], without a second boxed future. No timer runs once all peers have greeted.
@@ -122,11 +129,15 @@ impl Guarded {
     }
 
     fn shows(&self, node: NodeId) -> bool {
-        self.policy.is_none() || self.version(node).is_some()
+        self.version(node).is_some()
     }
 
     fn version(&self, node: NodeId) -> Option<u16> {
-        self.links.lock().get(&node)?.version
+        if let Some(Greeting::Accepted(version)) = self.greeting(node) { Some(version) } else { None }
+    }
+
+    fn greeting(&self, node: NodeId) -> Option<Greeting> {
+        Some(self.links.lock().get(&node)?.greeting)
     }
 
     /// Sends a greeting of the given kind or a refusal, and returns whether the peer is admitted.
@@ -148,7 +159,7 @@ impl Guarded {
             Err(IdentityRefusal::Removed) => REMOVED,
             Err(IdentityRefusal::Superseded) => SUPERSEDED,
         };
-        let notice = [MAGIC, &[kind], &self.newest_version.to_le_bytes()].concat();
+        let notice = [MAGIC, &[kind], &self.versions.end().to_le_bytes()].concat();
         let _repeated_if_lost = self.inner.send(peer.node, notice.into());
         verdict.is_ok()
     }
@@ -190,9 +201,6 @@ impl Guarded {
         let (now, mut waiting) = (Instant::now(), Vec::new());
         for link in self.links.lock().values_mut().filter(|link| link.next_repeat().is_some_and(|due| due <= now)) {
             link.notified = now;
-            if self.policy.is_none() {
-                link.pause = link.pause.saturating_mul(BACKOFF);
-            }
             waiting.push(link.peer);
         }
         for peer in waiting {
@@ -205,18 +213,15 @@ impl Guarded {
         match &incoming {
             Incoming::Connected(peer) => {
                 self.note_connection(*peer);
-                if self.policy.is_some() || self.inner.wire_version(peer.node) == 1 {
-                    let link = Link {
-                        peer: *peer,
-                        version: None,
-                        notified: Instant::now(),
-                        pause: REPEAT_INTERVAL,
-                        heard: None,
-                    };
-                    self.links.lock().insert(peer.node, link);
-                    self.notify(*peer, GREETING);
+                let link = Link { peer: *peer, greeting: Greeting::Awaited, notified: Instant::now(), heard: None };
+                self.links.lock().insert(peer.node, link);
+                let version = self.inner.wire_version(peer.node);
+                // Without a policy, a greeting only tells the version, which the inner transport may know already.
+                if self.policy.is_none() && version != 1 {
+                    return self.check_version(*peer, version);
                 }
-                self.policy.is_none().then_some(incoming)
+                self.notify(*peer, GREETING);
+                None
             }
             Incoming::Disconnected(node) => {
                 let was_shown = self.shows(*node);
@@ -253,11 +258,22 @@ impl Guarded {
             SUPERSEDED => refused(IdentityRefusal::Superseded),
             _ => false,
         };
+        self.links.lock().get_mut(&from.node)?.heard = Some(kind);
+        if is_admitted { self.check_version(from, u16::from_le_bytes([low, high])) } else { None }
+    }
+
+    /// Ends the greeting of an admitted peer whose newest version is `version`.
+    fn check_version(&self, peer: Peer, version: u16) -> Option<Incoming> {
         let mut links = self.links.lock();
-        links.get_mut(&from.node)?.heard = Some(kind);
-        let link = links.get_mut(&from.node).filter(|link| is_admitted && link.version.is_none())?;
-        link.version = Some(u16::from_le_bytes([low, high]).min(self.newest_version));
-        self.policy.is_some().then_some(Incoming::Connected(from))
+        let link = links.get_mut(&peer.node).filter(|link| link.greeting == Greeting::Awaited)?;
+        if version < *self.versions.start() {
+            link.greeting = Greeting::TooOld;
+            drop(links);
+            error!(peer = peer.node.0, version, cause = TOO_OLD, "refused_old_member");
+            return None;
+        }
+        link.greeting = Greeting::Accepted(version.min(*self.versions.end()));
+        Some(Incoming::Connected(peer))
     }
 }
 
@@ -278,7 +294,7 @@ impl Transport for Guarded {
     async fn receive_bulk(&self) -> Option<(Peer, Bulk)> {
         loop {
             let (from, transfer) = self.inner.receive_bulk().await?;
-            if self.admit(from).is_ok() {
+            if self.admit(from).is_ok() && self.greeting(from.node) != Some(Greeting::TooOld) {
                 return Some((from, transfer));
             }
         }
@@ -304,7 +320,7 @@ impl Transport for Guarded {
     }
 
     fn wire_version(&self, peer: NodeId) -> u16 {
-        self.version(peer).unwrap_or_else(|| if self.policy.is_some() { 1 } else { self.inner.wire_version(peer) })
+        self.version(peer).unwrap_or(1)
     }
 
     fn exchanges_versions(&self) -> bool {
@@ -326,6 +342,7 @@ impl Transport for Guarded {
             Some(OTHER_INCARNATION) => IdentityRefusal::OtherIncarnation.connect_failure(),
             Some(REMOVED) => IdentityRefusal::Removed.connect_failure(),
             Some(SUPERSEDED) => IdentityRefusal::Superseded.connect_failure(),
+            _ if link.greeting == Greeting::TooOld => TOO_OLD,
             Some(_) => "this node doesn't accept its process as that member",
             None => "it is connected, but sends no greeting",
         };
@@ -355,13 +372,13 @@ const OTHER_INCARNATION: u8 = 3;
 const REMOVED: u8 = 4;
 const SUPERSEDED: u8 = 5;
 
+const TOO_OLD: &str =
+    "its blockraft release is too old for a rolling upgrade: stop all members, and upgrade them together";
+
 const REPEAT_INTERVAL: Duration = Duration::from_millis(250);
 
 /// How long a process that still runs takes to reconnect after it has lost its connection.
 const RECONNECT_TIME: Duration = Duration::from_secs(1);
-
-/// The growth of the pause without a policy: a node of an earlier release never answers, and warns of each greeting.
-const BACKOFF: u32 = 4;
 
 #[cfg(test)]
 mod tests;

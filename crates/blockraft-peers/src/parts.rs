@@ -28,8 +28,6 @@ use tokio::time::{Instant, sleep};
 pub(crate) struct Parts {
     transport: Arc<dyn Transport>,
     group: GroupId,
-    /// The first wire version that reads parts. `None` sends all frames whole.
-    pub(crate) since: Option<u16>,
     /// The number of the last frame. Locked while a frame is queued, so that the parts of two frames don't interleave.
     number: Mutex<u32>,
     links: Mutex<BTreeMap<NodeId, Link>>,
@@ -82,15 +80,15 @@ struct Header {
 
 impl Parts {
     pub(crate) fn new(transport: Arc<dyn Transport>, group: GroupId) -> Self {
-        Self { transport, group, since: None, number: Mutex::default(), links: Mutex::default() }
+        Self { transport, group, number: Mutex::default(), links: Mutex::default() }
     }
 
-    /// Queues a frame, in parts if it is large and the peer reads them. After an error the frame never arrives.
+    /// Queues a frame, in parts if it is large. After an error the frame never arrives.
     ///
     /// The encoder has checked the frame's size. Its bodies are copied once, directly into the parts.
     pub(crate) fn send(&self, to: NodeId, kind: PartKind, term: Term, frame: Frame) -> Result<(), SendError> {
         let length = frame.frame_bytes();
-        if length <= PART_BYTES || self.since.is_none_or(|since| self.transport.wire_version(to) < since) {
+        if length <= PART_BYTES {
             return self.transport.send(to, frame.into_contiguous());
         }
         // Otherwise retries could keep the queue full of incomplete frames.
@@ -104,7 +102,10 @@ impl Parts {
         let sent = header
             .split(&frame, size)
             .try_for_each(|(offset, part)| self.transport.send(to, part).map_err(|error| (offset, error)));
-        self.links.lock().entry(to).or_default().record(sent.as_ref().err().map(|(offset, _)| *offset));
+        // A missing connection says nothing about the size of the queue.
+        if !matches!(sent, Err((_, SendError::NotConnected { .. }))) {
+            self.links.lock().entry(to).or_default().record(sent.as_ref().err().map(|(offset, _)| *offset));
+        }
         sent.map_err(|(_, error)| error)
     }
 

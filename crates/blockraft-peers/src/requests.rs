@@ -54,7 +54,6 @@ pub(crate) struct Shared<SM: StateMachine, G: AppendGate> {
     /// Limits the forwards being served. They wait for the state machine, and must not starve the other requests.
     pub(crate) serving_forwards: Arc<Semaphore>,
     pub(crate) request_timeout: Duration,
-    asker_state_since: u16,
     counter: AtomicU64,
     answer_time: AnswerTime,
     /// The requests for a read index that have timed out since the last response.
@@ -64,15 +63,9 @@ pub(crate) struct Shared<SM: StateMachine, G: AppendGate> {
 impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
     /// Requests over the guard's transport.
     ///
-    /// A forward waits for `request_timeout` at most. A follower states its term with a question for a read index if
-    /// the leader has at least the wire version `asker_state_since`.
+    /// A forward waits for `request_timeout` at most.
     #[must_use]
-    pub fn new(
-        driver: DriverHandle<SM, G>,
-        rollback_guard: Arc<RollbackGuard>,
-        request_timeout: Duration,
-        asker_state_since: u16,
-    ) -> Self {
+    pub fn new(driver: DriverHandle<SM, G>, rollback_guard: Arc<RollbackGuard>, request_timeout: Duration) -> Self {
         let shared = Shared {
             own: rollback_guard.own,
             group: rollback_guard.group,
@@ -87,7 +80,6 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
             serving: Arc::new(Semaphore::new(SERVING_MAX)),
             serving_forwards: Arc::new(Semaphore::new(SERVING_MAX)),
             request_timeout,
-            asker_state_since,
             counter: AtomicU64::new(1),
             answer_time: AnswerTime::default(),
             timeouts: AtomicU32::new(0),
@@ -293,7 +285,7 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
         // Only a node that would answer the leader's heartbeat may state its term. A stopped driver answers none. The
         // rollback guard has passed already, or this node would know no leader.
         let is_running = pin!(shared.driver.stopped()).poll(&mut Context::from_waker(Waker::noop())).is_pending();
-        let frame = if is_running && shared.asker_state_since <= shared.transport.wire_version(leader) {
+        let frame = if is_running {
             let term = shared.driver.roles().borrow().term;
             node::encode_with_state(question, AskerState { term, applied: shared.driver.applied_index() })
         } else {

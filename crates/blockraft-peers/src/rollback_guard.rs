@@ -65,19 +65,10 @@ impl RollbackGuard {
         Self { transport, own, group, parts, forwarded: None, fence, check, marks, starts: Arc::default() }
     }
 
-    /// Sends large appends and forwards in parts to peers with at least this wire version, so that they cause no
-    /// election on a slow link.
+    /// Doesn't send a large forwarded batch back to its sender. All members of a group must make the same choice.
     #[must_use]
-    pub const fn with_parts_since(mut self, wire_version: u16) -> Self {
-        self.parts.since = Some(wire_version);
-        self
-    }
-
-    /// Doesn't send a large forwarded batch back to its sender, if that peer has at least this wire version.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_omitted_bodies_since(mut self, wire_version: u16) -> Self {
-        self.forwarded = Some(Arc::new(ForwardedBodies::new(wire_version)));
+    pub fn with_omitted_bodies(mut self) -> Self {
+        self.forwarded = Some(Arc::default());
         self
     }
 
@@ -244,7 +235,7 @@ impl Outbox for GuardedOutbox {
         }
         let mut whole = RaftMessage { group, message, bodies };
         if let Some(forwarded) = &self.rollback_guard.forwarded {
-            forwarded.omit(to, &mut whole, || self.rollback_guard.transport.wire_version(to));
+            forwarded.omit(to, &mut whole);
         }
         // Only appends have bodies. The inner outbox shortens an append that fits no frame.
         if PART_BYTES < whole.bodies.iter().map(Bytes::len).sum()

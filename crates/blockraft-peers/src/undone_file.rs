@@ -1,7 +1,6 @@
 //! The file that keeps a lifted [fence](crate::RemovalFence) down.
 //!
-//! It has one line for each voter whose forced recovery the operator has undone: `v1 recovery of node 7`. It is separate
-//! from the [fence's file](crate::fence_file), because releases up to 0.6.0 don't start if that has other contents.
+//! It has one line for each voter whose forced recovery the operator has undone: `v1 recovery of node 7`.
 
 use std::collections::BTreeSet;
 use std::io;

@@ -63,15 +63,6 @@ pub enum VotersError {
     /// The change may have begun, but the configuration that followed doesn't meet the goal.
     #[error("the change was reverted, or overtaken by another one: check the members, and repeat the call")]
     Overtaken,
-    /// The leader doesn't know the request.
-    #[error(
-        "the leader, member {leader}, runs a blockraft release that can't demote or set voters: upgrade it, or transfer \
-         leadership to an upgraded member"
-    )]
-    Unsupported {
-        /// The leader.
-        leader: NodeId,
-    },
 }
 
 /// Carries a voter change to the leader, in a message of the caller's own format.
@@ -79,9 +70,6 @@ pub enum VotersError {
 /// The leader passes the request to [`Requests::serve_voters`], and the response returns through
 /// [`Requests::take_voters_response`].
 pub trait VoterLink {
-    /// The wire version since which a leader handles the request.
-    const SINCE: u16;
-
     /// Whether `node` is up. A change waits for as long as a lagging learner is.
     fn is_up(&self, node: NodeId) -> bool;
 
@@ -117,7 +105,7 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
                 if begun_from.is_some_and(|from| from != index) {
                     return Err(VotersError::Overtaken);
                 }
-                match self.ask_for_voters(voters, index, link).await? {
+                match self.ask_for_voters(voters, index, link).await {
                     Attempt::NoLeader => reason = MembersObstacle::NoLeader,
                     Attempt::MaybeBegun => begun_from = Some(index),
                     Attempt::Refused(refusal @ (ChangeRefusal::NoVoters | ChangeRefusal::NotAMember { .. })) => {
@@ -161,30 +149,27 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
         self.shared.voter_changes.settle(&(token, from), refusal);
     }
 
-    async fn ask_for_voters<L: VoterLink + Sync>(
+    async fn ask_for_voters(
         &self,
         voters: BTreeSet<NodeId>,
         based_on: LogIndex,
-        link: &L,
-    ) -> Result<Attempt, VotersError> {
+        link: &(impl VoterLink + Sync),
+    ) -> Attempt {
         let (shared, leader) = (&self.shared, self.driver().roles().borrow().leader);
         let response = match leader {
             Some(leader) if leader == shared.own.node => self.begin_voter_change(voters, based_on).await,
             Some(leader)
                 if shared.transport.peers().iter().any(|peer| peer.node == leader && peer.connected.is_some()) =>
             {
-                if shared.transport.wire_version(leader) < L::SINCE {
-                    return Err(VotersError::Unsupported { leader });
-                }
                 // The boot nonce is random, so a response to an earlier process matches no request.
                 let token = shared.own.boot.0.wrapping_add(self.ticket().counter);
                 let mut place = shared.voter_changes.wait((token, leader));
                 link.send(leader, token, voters, based_on);
                 self.response_within(leader, RESPONSE_TIMEOUT, place.answer()).await.flatten()
             }
-            Some(_) | None => return Ok(Attempt::NoLeader),
+            Some(_) | None => return Attempt::NoLeader,
         };
-        Ok(response.flatten().map_or(Attempt::MaybeBegun, Attempt::Refused))
+        response.flatten().map_or(Attempt::MaybeBegun, Attempt::Refused)
     }
 
     /// The response of this member's driver, unless it has stopped.

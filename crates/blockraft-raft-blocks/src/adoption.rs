@@ -10,7 +10,7 @@ use core::sync::atomic::Ordering;
 use std::io;
 use std::sync::Arc;
 
-use blockraft_raft::{Error, ErrorKind, RaftNode};
+use blockraft_raft::{Error, RaftNode};
 use cid::Cid;
 use futures::stream::{self, StreamExt};
 use tokio::task::yield_now;
@@ -74,7 +74,7 @@ impl<'a, A: BlockApp> Adoption<'a, A> {
         if listing.peek().is_some() {
             self.replica.spawn(|replica| replica.change_record(|record| record.is_adopting = true)).await?;
             let start = self.start_mark().await?;
-            let commands = self.skipped.without_errors(listing).map(|cid| Ok(CidCommand::adopt(cid, None)));
+            let commands = self.skipped.without_errors(listing).map(|cid| Ok(CidCommand::adopt(cid, Some(start))));
             let cids_of = |entry: Vec<CidCommand<A::Store>>| Vec::from_iter(entry.iter().map(|command| command.cid));
             added = in_entries(commands, |entry| self.list(cids_of(entry), start)).await?;
         }
@@ -87,19 +87,16 @@ impl<'a, A: BlockApp> Adoption<'a, A> {
         Ok(added)
     }
 
-    /// Has the group record its deletes, and returns the mark of the next one; `None` while a member runs release 0.6.
-    async fn start_mark(&self) -> Result<Option<u64>, Error> {
+    /// Has the group record its deletes, and returns the mark of the next one.
+    async fn start_mark(&self) -> Result<u64, Error> {
         let earlier = self.node.read(|app| mark(app.cid_blocks())).await?;
         // No adoption with the mark 0 takes effect.
-        match append(self.node, vec![CidCommand::adopt(Cid::default(), Some(0))]).await {
-            Ok(_) => Ok(Some(earlier.unwrap_or(0))),
-            Err(error) if error.kind() == ErrorKind::Unsupported => Ok(None),
-            Err(error) => Err(error),
-        }
+        append(self.node, vec![CidCommand::adopt(Cid::default(), Some(0))]).await?;
+        Ok(earlier)
     }
 
     /// Lists one entry's blocks, and repeats that for those whose adoption was void.
-    async fn list(&self, cids: Vec<Cid>, start: Option<u64>) -> Result<usize, BlockError> {
+    async fn list(&self, cids: Vec<Cid>, start: u64) -> Result<usize, BlockError> {
         let (_, new) = self.unsettled(cids, start).await?;
         let checks = stream::iter(new).map(|(cid, _)| self.check_block(cid));
         let results: Vec<io::Result<Cid>> = checks.buffered(READS_MAX).collect().await;
@@ -109,7 +106,7 @@ impl<'a, A: BlockApp> Adoption<'a, A> {
         for _ in 0..ATTEMPTS_MAX {
             let (mark, new) = self.unsettled(cids, start).await?;
             let present = self.present(new).await?;
-            let commands = present.iter().map(|cid| CidCommand::adopt(*cid, start.and(mark)));
+            let commands = present.iter().map(|cid| CidCommand::adopt(*cid, Some(mark)));
             let replies = append(self.node, commands.collect()).await?;
             added += replies.iter().filter(|is_added| **is_added).count();
             cids = present.into_iter().zip(replies).filter_map(|(cid, is_added)| (!is_added).then_some(cid)).collect();
@@ -121,11 +118,7 @@ impl<'a, A: BlockApp> Adoption<'a, A> {
     }
 
     /// The blocks that aren't settled, and the mark for which that holds.
-    async fn unsettled(
-        &self,
-        cids: Vec<Cid>,
-        start: Option<u64>,
-    ) -> Result<(Option<u64>, Vec<(Cid, Standing)>), BlockError> {
+    async fn unsettled(&self, cids: Vec<Cid>, start: u64) -> Result<(u64, Vec<(Cid, Standing)>), BlockError> {
         let select = move |app: &A| {
             let blocks = app.cid_blocks();
             let standings = cids.into_iter().map(|cid| Ok((cid, standing(blocks, &cid, start)?)));
@@ -177,20 +170,20 @@ pub(crate) fn check_durable<S: CidStore>(blocks: &CidBlocks<S>) -> io::Result<()
     }
 }
 
-fn mark<S: CidStore>(blocks: &CidBlocks<S>) -> Option<u64> {
-    blocks.0.copies.read().list().rules().recent_deletes.as_ref().map(RecentDeletes::mark)
+/// The number of the next delete; 0 until the group records its deletes.
+fn mark<S: CidStore>(blocks: &CidBlocks<S>) -> u64 {
+    blocks.0.copies.read().list().rules().recent_deletes.as_ref().map_or(0, RecentDeletes::mark)
 }
 
-fn standing<S: CidStore>(blocks: &CidBlocks<S>, cid: &Cid, start: Option<u64>) -> io::Result<Standing> {
+fn standing<S: CidStore>(blocks: &CidBlocks<S>, cid: &Cid, start: u64) -> io::Result<Standing> {
     if blocks.has(cid) {
         return Ok(Standing::Settled);
     }
     let key = key(cid);
     let copies = blocks.0.copies.read();
     let list = copies.list();
-    let deletes = list.rules().recent_deletes.as_ref().zip(start);
-    if list.rows.contains(Set::Deleted, &key)? || deletes.is_some_and(|(deletes, start)| deletes.has_since(start, &key))
-    {
+    let deletes = list.rules().recent_deletes.as_ref();
+    if list.rows.contains(Set::Deleted, &key)? || deletes.is_some_and(|deletes| deletes.has_since(start, &key)) {
         return Ok(Standing::Settled);
     }
     // A store that is keyed by multihash lists all its files under raw CIDs. Any other CID is a name that the caller wants.

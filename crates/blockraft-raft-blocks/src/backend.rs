@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 use std::io;
 
 use blockraft_blocks::store::{LIST_LIMIT_MAX, WriteError};
-use blockraft_raft::Requirements;
 use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -56,7 +55,7 @@ pub(crate) trait Backend: Send + Sync + 'static {
     fn put_command(block: Self::Block) -> Self::Command;
     fn delete_command(id: Self::Id) -> Self::Command;
     fn split(command: Self::Command) -> (Key, Effect<Self::Block>);
-    fn requirements(command: &Self::Command) -> Requirements;
+    fn adds_blocks(command: &Self::Command) -> bool;
     /// Whether every member can decode the command.
     fn is_decodable(command: &Self::Command) -> bool;
 

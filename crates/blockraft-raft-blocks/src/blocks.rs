@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use blockraft_blocks::store::{LIST_LIMIT_MAX, PutOutcome};
 use blockraft_blocks::{Block, BlockStore, Lookup, Multihash, Page};
-use blockraft_raft::{App, Database, ExternalData, LogIndex, Repairer, Requirements, Snapshot, SnapshotReader};
+use blockraft_raft::{App, Database, ExternalData, LogIndex, Repairer, Snapshot, SnapshotReader};
 use blockraft_table::Table;
 use bytes::Bytes;
 
@@ -46,7 +46,7 @@ impl Blocks {
 
     /// Replicates a store on disk without a second copy, like [`CidBlocks::durable`](crate::CidBlocks::durable).
     ///
-    /// An existing member can switch from [`new`](Self::new) at a restart. Release 0.4.0 can't open its directory then.
+    /// An existing member can switch from [`new`](Self::new) at a restart.
     #[must_use]
     pub fn durable(store: Arc<dyn BlockStore>) -> Self {
         Self(Handle(Replica::new(store, true)))
@@ -239,10 +239,8 @@ impl Backend for Arc<dyn BlockStore> {
         }
     }
 
-    fn requirements(command: &Command) -> Requirements {
-        let mut requirements = Requirements::default();
-        requirements.adds_blocks = matches!(command, Command::Put(_));
-        requirements
+    fn adds_blocks(command: &Command) -> bool {
+        matches!(command, Command::Put(_))
     }
 
     fn is_decodable(_: &Command) -> bool {

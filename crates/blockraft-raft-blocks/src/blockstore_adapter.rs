@@ -1,7 +1,6 @@
 //! A [`CidStore`] for any store with the trait of the `blockstore` crate.
 
 use core::fmt;
-use core::panic::AssertUnwindSafe;
 
 use blockstore::Blockstore;
 use bytes::Bytes;
@@ -32,8 +31,7 @@ pub struct BlockstoreAdapter<B> {
 
 enum Flush<B> {
     Function(fn(&B) -> StoreResult<()>),
-    /// The wrapper keeps the auto traits that the adapter was released with.
-    Closure(AssertUnwindSafe<Box<dyn Fn() -> StoreResult<()> + Send + Sync>>),
+    Closure(Box<dyn Fn() -> StoreResult<()> + Send + Sync>),
 }
 
 impl<B> BlockstoreAdapter<B> {
@@ -61,7 +59,7 @@ impl<B> BlockstoreAdapter<B> {
     /// }
     /// ```
     pub fn with_flush(store: B, flush: impl Fn() -> StoreResult<()> + Send + Sync + 'static) -> Self {
-        Self { store, flush: Flush::Closure(AssertUnwindSafe(Box::new(flush))) }
+        Self { store, flush: Flush::Closure(Box::new(flush)) }
     }
 
     /// The wrapped store.
@@ -93,7 +91,7 @@ impl<B: Blockstore + Send + 'static> CidStore for BlockstoreAdapter<B> {
     async fn flush(&self) -> StoreResult<()> {
         match &self.flush {
             Flush::Function(flush) => flush(&self.store),
-            Flush::Closure(AssertUnwindSafe(flush)) => flush(),
+            Flush::Closure(flush) => flush(),
         }
     }
 }

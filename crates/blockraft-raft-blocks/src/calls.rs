@@ -48,10 +48,9 @@ pub trait BlockNode: sealed::Sealed {
     ///
     /// Only the CIDs pass through the log. Every member verifies the copies that its own store has, and fetches the rest. The call
     /// returns once a majority of the voters has them all; until then, this member may have the only copy. If it is
-    /// interrupted, repeat it. All members must be up, with blockraft 0.6 or later.
+    /// interrupted, repeat it.
     ///
-    /// A block that this member deletes before or during the call stays deleted, although the listing may still have its file. While a
-    /// member runs blockraft 0.6, that holds only for deletes before the call.
+    /// A block that this member deletes before or during the call stays deleted, although the listing may still have its file.
     ///
     /// # Errors
     /// The call skips an error in `cids`, and a block that the store lacks or can't read, that has an unknown hash function, or
@@ -66,7 +65,7 @@ pub trait BlockNode: sealed::Sealed {
     ///
     /// From now on, `get`, `has`, puts and deletes treat all CIDs with the same multihash as one block, whatever their version
     /// and codec. So the CIDs that Kubo prints find the blocks of an adopted repository, which are listed under raw CIDs. An
-    /// inline CID is always present, since it contains its bytes. All members must be up, with blockraft 0.7 or later.
+    /// inline CID is always present, since it contains its bytes.
     fn ignore_codecs(&self) -> impl Future<Output = Result<(), BlockError>> + Send;
 }
 

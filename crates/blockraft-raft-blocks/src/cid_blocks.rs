@@ -4,7 +4,7 @@ use core::fmt;
 use std::io;
 use std::sync::Arc;
 
-use blockraft_raft::{App, Database, ExternalData, LogIndex, Repairer, Requirements, Snapshot, SnapshotReader};
+use blockraft_raft::{App, Database, ExternalData, LogIndex, Repairer, Snapshot, SnapshotReader};
 use blockraft_table::Table;
 use bytes::Bytes;
 use cid::Cid;
@@ -31,7 +31,7 @@ use crate::rows::Set;
 /// A direct call of `apply` panics if the store refuses a write. The member also panics instead of deadlocking if the
 /// store has to wait while an `in_memory` member runs on a current-thread runtime.
 #[doc(alias = "ReplicatedBlockStore")]
-pub struct CidBlocks<S>(pub(crate) Handle<CidBackend<S>, (Cid, Bytes)>);
+pub struct CidBlocks<S: CidStore>(pub(crate) Handle<CidBackend<S>>);
 
 impl<S: CidStore> CidBlocks<S> {
     /// Replicates a store that keeps its blocks across restarts, once they are [flushed](CidStore::flush). The list of CIDs is
@@ -302,15 +302,8 @@ impl<S: CidStore> Backend for CidBackend<S> {
         (key(&cid), effect)
     }
 
-    fn requirements(command: &CidCommand<S>) -> Requirements {
-        let mut requirements = Requirements::default();
-        requirements.adds_blocks = matches!(command.action, Action::Put(_) | Action::Adopt { .. });
-        requirements.since_release = match command.action {
-            Action::Put(_) | Action::Delete => 0,
-            Action::Adopt { mark: None } => 6,
-            Action::Adopt { mark: Some(_) } | Action::IgnoreCodecs => 7,
-        };
-        requirements
+    fn adds_blocks(command: &CidCommand<S>) -> bool {
+        matches!(command.action, Action::Put(_) | Action::Adopt { .. })
     }
 
     fn is_decodable(command: &CidCommand<S>) -> bool {

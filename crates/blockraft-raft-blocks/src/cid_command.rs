@@ -32,6 +32,7 @@ pub(crate) enum Action {
     Put(Bytes),
     Delete,
     /// The mark takes the place of the bytes, in little-endian order.
+    /// Only entries from when a member ran release 0.6 have none.
     Adopt {
         mark: Option<u64>,
     },

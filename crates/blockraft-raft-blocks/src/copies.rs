@@ -24,7 +24,6 @@ mod repairs;
 mod saving;
 mod state;
 
-use core::marker::PhantomData;
 use std::io;
 
 use blockraft_raft::StoreReport;
@@ -47,14 +46,12 @@ use crate::key::Key;
 use crate::list::List;
 use crate::rows::{Rows, Set};
 
-impl<B, Block> Copies<B, Block> {
+impl<B: Backend> Copies<B> {
     /// For the parts of the saved state that say nothing about copies.
     pub(crate) const fn rows_mut(&mut self) -> &mut Rows {
         &mut self.list.rows
     }
-}
 
-impl<B: Backend> Copies<B> {
     /// With an empty list in memory.
     pub(crate) fn new(is_durable: bool) -> Self {
         Self::with_list(List::new(Rows::default()), is_durable)
@@ -71,7 +68,6 @@ impl<B: Backend> Copies<B> {
 
     fn with_list(list: List, is_durable: bool) -> Self {
         Self {
-            backend: PhantomData,
             stage: Stage::Replaying { needs_check: 0 < list.count() },
             list,
             is_durable,

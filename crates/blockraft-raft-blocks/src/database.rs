@@ -10,7 +10,7 @@ use crate::backend::Backend;
 use crate::replica::{Replica, needs_restart};
 use crate::rows::map::Map;
 
-pub(crate) struct Handle<B, Block = <B as Backend>::Block>(pub(crate) Arc<Replica<B, Block>>);
+pub(crate) struct Handle<B: Backend>(pub(crate) Arc<Replica<B>>);
 
 impl<B: Backend> Handle<B> {
     pub(crate) fn database(&mut self) -> Option<&mut dyn Database> {
@@ -28,7 +28,7 @@ impl<B: Backend> core::ops::Deref for Handle<B> {
     }
 }
 
-impl<B, Block> Drop for Handle<B, Block> {
+impl<B: Backend> Drop for Handle<B> {
     fn drop(&mut self) {
         self.0.close();
     }

@@ -3,7 +3,7 @@
 //! A request is a list of keys. Its response has an optional block for each of the first keys. If the responder *denies* some of
 //! them, their places follow: it lists these blocks, and has no copy. A read error is no denial, and neither is a block that is
 //! too large for a response. A member with an unrecognised store denies nothing, and sends the places of the blocks that it lacks
-//! in a further list, which release 0.6 ignores. All parts use postcard.
+//! in a further list. All parts use postcard.
 
 use core::time::Duration;
 use std::io;

@@ -5,8 +5,8 @@ use std::io;
 use std::sync::{Arc, OnceLock, Weak};
 
 use blockraft_raft::{
-    Attachment, EncodedCommand, ExternalCommands, ExternalStore, OriginalCommand, Peers, Repairer, Requirements,
-    Snapshot, SnapshotPurpose, StoreFuture, StoreReport,
+    Attachment, EncodedCommand, ExternalCommands, ExternalStore, OriginalCommand, Peers, Repairer, Snapshot,
+    SnapshotPurpose, StoreFuture, StoreReport,
 };
 use bytes::Bytes;
 
@@ -101,8 +101,8 @@ impl<B: Backend> ExternalStore for External<B> {
 }
 
 impl<B: Backend> ExternalCommands<B::Command> for External<B> {
-    fn requirements(&self, command: &B::Command) -> Requirements {
-        B::requirements(command)
+    fn adds_blocks(&self, command: &B::Command) -> bool {
+        B::adds_blocks(command)
     }
 
     fn salvage(&self, command: &B::Command) -> io::Result<()> {

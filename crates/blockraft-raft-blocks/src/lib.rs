@@ -96,9 +96,9 @@
 //! get through. A member stops if it holds more than 1 GiB, or four times `max_log_bytes` if that is more. The full store of a voter
 //! stops puts before that, unless a wrapper doesn't forward `external_data`.
 //!
-//! A snapshot has all blocks if its sender or receiver is volatile, if a connected member runs blockraft 0.5 or earlier, or if a
-//! wrapper doesn't forward [`external_data`](blockraft_raft::App::external_data). Both ends then need disk space for a copy, and a
-//! lost block fails the transfer.
+//! A snapshot has all blocks if its sender or receiver is volatile, or if a wrapper doesn't forward
+//! [`external_data`](blockraft_raft::App::external_data). Both ends then need disk space for a copy, and a lost block
+//! fails the transfer.
 
 // The tests include an example that names this crate.
 #[cfg(test)]

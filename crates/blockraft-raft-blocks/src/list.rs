@@ -32,7 +32,7 @@ struct View {
     has_replaced_entries: bool,
 }
 
-/// The state beside the keys. Release 0.6 knows only the default, and no command changes it while that release is a member.
+/// The state beside the keys.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Rules {
     /// Whether all keys with the same multihash name one block.

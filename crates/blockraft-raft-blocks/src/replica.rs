@@ -23,12 +23,12 @@ use crate::key::Key;
 use crate::rows::{Page, Rows, Set};
 use crate::thread_pool::Threads;
 
-pub(crate) struct Replica<B, Block = <B as Backend>::Block> {
+pub(crate) struct Replica<B: Backend> {
     pub(crate) store: B,
     /// Whether the store outlasts the process, so that snapshots can omit the blocks.
     pub(crate) is_durable: bool,
     /// Never locked during a call of the store.
-    pub(crate) copies: RwLock<Copies<B, Block>>,
+    pub(crate) copies: RwLock<Copies<B>>,
     /// Tells the task that a job may be due.
     pub(crate) wake: Notify,
     /// Locked before `copies`, from the decision on a write to its result, so that no write overtakes another.

@@ -15,7 +15,7 @@
 //! | 7 | the application's key | its value |
 //! | from `0xf0` on | | rows that belong to one process, and are deleted at the next start |
 //!
-//! The header has version 2 while the table has held blocks, rules or entries, which release 0.6 would ignore. Otherwise it has version 1.
+//! The header has version 2 while the table has held blocks, rules or entries. Otherwise it has version 1.
 
 pub(crate) mod map;
 pub(crate) mod records;

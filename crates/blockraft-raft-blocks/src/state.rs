@@ -90,7 +90,7 @@ pub trait StateLogic: 'static {
 }
 
 /// The [`App`] that replicates a [`CidStore`] together with the state of a [`StateLogic`]. See [`CidBlocks::with_state`].
-pub struct BlocksWithState<L, S> {
+pub struct BlocksWithState<L, S: CidStore> {
     blocks: CidBlocks<S>,
     logic: PhantomData<fn() -> L>,
 }

@@ -102,9 +102,7 @@ impl<B: Backend> Replica<B> {
         }
         Err(io::Error::new(io::ErrorKind::TimedOut, GIVEN_UP))
     }
-}
 
-impl<B, Block> Replica<B, Block> {
     /// The request timeout, if there is a member and it has threads.
     pub(crate) fn thread_timeout(&self) -> Option<Duration> {
         self.member.get().filter(|member| member.has_threads).map(|member| member.request_timeout)

@@ -73,8 +73,7 @@ impl<A: App> RaftNode<A> {
     /// call, which takes up to half a second.
     ///
     /// # Errors
-    /// [`ErrorKind::Invalid`] unless `id` is a voter, and [`ErrorKind::Unsupported`] if the leader runs blockraft 0.3.0.
-    /// After [`ErrorKind::Unavailable`] the transfer may still happen.
+    /// [`ErrorKind::Invalid`] unless `id` is a voter. After [`ErrorKind::Unavailable`] the transfer may still happen.
     #[doc(alias = "transfer_leader", alias = "leadership_transfer", alias = "move_leader")]
     pub async fn transfer_leadership(&self, id: NodeId) -> Result<(), Error> {
         let deadline = Instant::now() + self.shared().request_timeout;
@@ -131,7 +130,9 @@ impl<A: App> TransferPlan for Transfer<'_, A> {
             let text = format!("member {to} isn't a voter: choose a voter, or call `add_member` first");
             return Err(ErrorKind::Invalid.saying(text));
         }
-        let leader = leader.ok_or_else(unavailable)?;
+        if leader.is_none() {
+            return Err(unavailable());
+        }
         let not_yet = |what: &str| {
             ErrorKind::Unavailable.saying(format_args!("member {to} {what}: wait, or choose another voter"))
         };
@@ -140,11 +141,6 @@ impl<A: App> TransferPlan for Transfer<'_, A> {
             Some(peer) if self.is_behind(peer) => Err(not_yet("hasn't caught up")),
             None if self.running.driver.applied_index() < self.goal => Err(not_yet("hasn't caught up")),
             _ if self.running.driver.is_unfit_to_lead(to) => Err(not_yet(UNFIT)),
-            _ if peers.iter().any(|peer| peer.id == leader && peer.connected && peer.app_version.is_none()) => {
-                Err(ErrorKind::Unsupported.saying(format_args!(
-                    "the leader, member {leader}, runs a blockraft release without leadership transfer: upgrade it"
-                )))
-            }
             _ => Ok(to),
         }
     }

@@ -20,7 +20,7 @@ use tokio::task::spawn_blocking;
 use crate::app::App;
 use crate::error::{Error, ErrorKind, failed};
 use crate::external::lookup::StoreLimits;
-use crate::member::{Member, WIRE_VERSION};
+use crate::member::{Member, WIRE_VERSIONS};
 use crate::member_list;
 use crate::node::RaftNode;
 use crate::opened::{Opened, Origin};
@@ -216,7 +216,6 @@ impl<A: App> Builder<A> {
     /// is removed or can't keep up also prefers a successor of high priority.
     ///
     /// Elections ignore priorities: a member with a negative one can win, and leads while no better voter is healthy.
-    /// Members of blockraft 0.6.0 have priority 0, and never hand over because of a priority.
     /// [`RaftNode::transfer_leadership`] overrides the priorities for one term.
     #[doc(alias = "election_priority", alias = "preferred_leader")]
     pub const fn leader_priority(mut self, priority: i32) -> Self {
@@ -266,7 +265,7 @@ impl<A: App> Builder<A> {
         let late_policy = Arc::new(LatePolicy::new(Arc::clone(&policy)));
         let transport = open_transport(Binding::new(own, address.clone(), late_policy)).await;
         let transport = transport.map_err(failed("opening the transport"))?;
-        let transport = Arc::new(Guarded::new(transport, Arc::<Policy>::clone(&policy), WIRE_VERSION));
+        let transport = Arc::new(Guarded::new(transport, Arc::<Policy>::clone(&policy), WIRE_VERSIONS));
 
         let shared = Arc::new(Shared::new(own, request_timeout, schema, opened.app.external_data()));
         let node = RaftNode::new(Arc::clone(&shared));

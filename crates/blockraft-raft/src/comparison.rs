@@ -3,14 +3,13 @@
 //! The comparing member announces a token to the others, and commits a marker with that token. Each member freezes its
 //! state at the marker, and hashes it while it applies later entries.
 //!
-//! A marker is an empty batch with the sequence number zero, which release 0.3.0 skips. After a restart nobody has announced the
-//! token, so replaying the marker costs nothing.
+//! A marker is an empty batch with the sequence number zero. After a restart nobody has announced the token, so replaying
+//! the marker costs nothing.
 
 use core::future::pending;
 use core::time::Duration;
 use std::collections::BTreeMap;
 
-use blockraft_transport::Transport;
 use blockraft_types::{LogIndex, NodeId};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
@@ -18,7 +17,7 @@ use tracing::error;
 
 use crate::app::App;
 use crate::batch;
-use crate::digest::{Progress, Subject};
+use crate::digest::Progress;
 use crate::error::{Error, ErrorKind, unavailable};
 use crate::message::Message;
 use crate::node::RaftNode;
@@ -63,7 +62,6 @@ impl<A: App> RaftNode<A> {
     ///
     /// This finds an `apply` that isn't deterministic, or a database that was changed from outside. The call waits for as
     /// long as a member is hashing. A member that is down is reported after the request timeout at most.
-    /// While a member of blockraft 0.4 is connected, all members hash their [snapshots](App::snapshot) instead.
     ///
     /// Don't act on [`Agreement::Different`] during a rolling upgrade that changes the fingerprint.
     ///
@@ -76,9 +74,8 @@ impl<A: App> RaftNode<A> {
         let mut count = digests.count.lock().await;
         *count += 1;
         let token = own.boot.0.wrapping_add(*count);
-        let subject = common_subject(running.transport.as_ref());
         let hash = async {
-            if let (_, Some(work)) = digests.request(own.node, token, subject) {
+            if let (_, Some(work)) = digests.request(own.node, token) {
                 work.await;
             }
             pending().await
@@ -86,18 +83,8 @@ impl<A: App> RaftNode<A> {
         tokio::select! {
             biased;
             never = hash => never,
-            result = self.until_stopped(Poll::new(&running, token, subject).run()) => result,
+            result = self.until_stopped(Poll::new(&running, token).run()) => result,
         }
-    }
-}
-
-/// An older member that connects later ignores the request for a fingerprint, and is reported as unknown.
-fn common_subject(transport: &dyn Transport) -> Subject {
-    let mut connected = transport.peers().into_iter().filter_map(|peer| peer.connected);
-    if connected.all(|peer| FINGERPRINT_SINCE <= transport.wire_version(peer.node)) {
-        Subject::Fingerprint
-    } else {
-        Subject::Snapshot
     }
 }
 
@@ -105,14 +92,13 @@ fn common_subject(transport: &dyn Transport) -> Subject {
 struct Poll<'a, A: App> {
     running: &'a Running<A>,
     token: u64,
-    subject: Subject,
     members: BTreeMap<NodeId, Option<Progress>>,
 }
 
 impl<'a, A: App> Poll<'a, A> {
-    fn new(running: &'a Running<A>, token: u64, subject: Subject) -> Self {
+    fn new(running: &'a Running<A>, token: u64) -> Self {
         let members = running.membership().members().map(|(node, _)| (node, None)).collect();
-        Self { running, token, subject, members }
+        Self { running, token, members }
     }
 
     async fn run(mut self) -> Result<Comparison, Error> {
@@ -136,10 +122,7 @@ impl<'a, A: App> Poll<'a, A> {
     async fn repeat_while(&mut self, is_awaited: impl Fn(&Option<Progress>) -> bool) {
         let (Running { transport, machine, driver, .. }, token) = (self.running, self.token);
         let (own, mut active) = (driver.node(), Instant::now());
-        let question = match self.subject {
-            Subject::Snapshot => Message::Compare { token },
-            Subject::Fingerprint => Message::CompareFingerprints { token },
-        };
+        let question = Message::CompareFingerprints { token };
         while active.elapsed() < self.running.request_timeout {
             let awaited = |node: &NodeId| self.members.get(node).is_some_and(&is_awaited);
             let connected = transport.peers().into_iter().filter_map(|peer| Some(peer.connected?.node));
@@ -150,7 +133,7 @@ impl<'a, A: App> Poll<'a, A> {
             peers.into_iter().for_each(|node| question.send(node, transport.as_ref()));
             sleep(POLL_INTERVAL).await;
             let mut responses = core::mem::take(&mut *machine.digests.responses.lock());
-            responses.insert(own, (token, machine.digests.request(own, token, self.subject).0));
+            responses.insert(own, (token, machine.digests.request(own, token).0));
             for (node, (_, progress)) in responses.into_iter().filter(|(_, (of, _))| *of == token) {
                 if progress == Progress::Hashing {
                     active = Instant::now();
@@ -176,14 +159,11 @@ impl<'a, A: App> Poll<'a, A> {
             }
             Some(Progress::Failed(why)) => Agreement::Unknown(format!("its snapshot failed: {why}")),
             Some(Progress::Ready | Progress::Done(..)) => Agreement::Unknown("it lags behind, or has restarted".into()),
-            Some(Progress::Hashing) | None => Agreement::Unknown("it is down, or runs an older blockraft".into()),
+            Some(Progress::Hashing) | None => Agreement::Unknown("it is down".into()),
         };
         let members = self.members.into_iter().map(|(peer, progress)| (peer, agreement(peer, progress))).collect();
         Ok(Comparison { index, members })
     }
 }
-
-/// The first wire version with [`Message::CompareFingerprints`].
-const FINGERPRINT_SINCE: u16 = 3;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);

@@ -86,10 +86,6 @@ impl<A: App> Running<A> {
             let process =
                 self.transport.peers().into_iter().find(|link| link.node == id).and_then(|link| link.connected);
             let Some(process) = process.filter(|_| self.is_connected(id)) else { return Some(Shortfall::Unreachable) };
-            // Earlier releases don't report, and their snapshots have all blocks.
-            if self.transport.wire_version(id) < BLOCKS_SINCE {
-                return None;
-            }
             match self.health.table.lock().block_answers.get(&id) {
                 Some((from, token, status)) if *from == process && first_token <= *token => *status,
                 _ => return Some(Shortfall::Silent),
@@ -148,11 +144,6 @@ impl<A: App> Running<A> {
         if is_newest && asker == self.boot {
             table.block_answers.insert(from.node, (from, token, status));
         }
-    }
-
-    /// Whether a connected member runs a release that doesn't keep these rules.
-    pub(crate) fn has_earlier_release(&self) -> bool {
-        self.peers().iter().any(|peer| peer.connected && self.transport.wire_version(peer.id) < BLOCKS_SINCE)
     }
 
     fn refusal(&self, lacking: &BTreeMap<NodeId, Shortfall>, has_majority: bool) -> Error {
@@ -227,9 +218,6 @@ impl<A: App> RaftNode<A> {
         with_files(&flusher.files, move |_| store.accept()).await.map_err(failed("accepting the block store"))
     }
 }
-
-/// The wire version that introduced block reports, list snapshots and adoption.
-pub(crate) const BLOCKS_SINCE: u16 = 4;
 
 /// The pause between two questions doubles between these limits.
 const PAUSE_MIN: Duration = Duration::from_millis(5);

@@ -13,13 +13,6 @@ use xxhash_rust::xxh3::Xxh3;
 use crate::snapshot::Snapshot;
 use crate::storage::files::{Files, with_files};
 
-/// What all members hash in one comparison.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Subject {
-    Snapshot,
-    Fingerprint,
-}
-
 /// How far a member is with a comparison.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Progress {
@@ -49,7 +42,6 @@ pub(crate) struct Digests {
 
 struct Request {
     token: u64,
-    subject: Subject,
     progress: Arc<Mutex<Progress>>,
     frozen: Option<oneshot::Sender<Frozen>>,
 }
@@ -58,19 +50,14 @@ type Frozen = (LogIndex, Arc<dyn Files>, io::Result<Snapshot>);
 
 impl Digests {
     /// The progress of the comparison `token` of `asker`. A new one replaces the last, and comes with the work to run.
-    pub(crate) fn request(
-        &self,
-        asker: NodeId,
-        token: u64,
-        subject: Subject,
-    ) -> (Progress, Option<impl Future<Output = ()> + use<>>) {
+    pub(crate) fn request(&self, asker: NodeId, token: u64) -> (Progress, Option<impl Future<Output = ()> + use<>>) {
         let mut requests = self.requests.lock();
         if let Some(request) = requests.get(&asker).filter(|request| request.token == token) {
             return (request.progress.lock().clone(), None);
         }
         let (progress, (sender, frozen)) = (Arc::new(Mutex::new(Progress::Ready)), oneshot::channel());
         let wanted = Arc::downgrade(&progress);
-        requests.insert(asker, Request { token, subject, progress, frozen: Some(sender) });
+        requests.insert(asker, Request { token, progress, frozen: Some(sender) });
         let work = async move {
             let Ok((index, files, snapshot)): Result<Frozen, _> = frozen.await else { return };
             let report = move |now| wanted.upgrade().map(|progress| *progress.lock() = now).is_some();
@@ -86,12 +73,11 @@ impl Digests {
     }
 
     /// The state machine has applied a marker. A marker that nobody announced, as in a replay, costs nothing.
-    pub(crate) fn marked(&self, asker: NodeId, token: u64, freeze: impl FnOnce(Subject) -> Frozen) {
-        let take =
-            |request: &mut Request| request.frozen.take_if(|_| request.token == token).zip(Some(request.subject));
+    pub(crate) fn marked(&self, asker: NodeId, token: u64, freeze: impl FnOnce() -> Frozen) {
+        let take = |request: &mut Request| request.frozen.take_if(|_| request.token == token);
         let wanted = self.requests.lock().get_mut(&asker).and_then(take);
-        if let Some((sender, subject)) = wanted {
-            let _cancelled = sender.send(freeze(subject));
+        if let Some(sender) = wanted {
+            let _cancelled = sender.send(freeze());
         }
     }
 }

@@ -49,7 +49,9 @@ impl Formation<'_> {
                     let addresses = self.listed.iter().map(|(node, address)| (*node, address.to_string())).collect();
                     return Ok(Membership { voters, addresses, ..Membership::default() });
                 }
-                Verdict::Join(node) if self.awaits_types(node) => format!("the types of member {node} haven't arrived"),
+                Verdict::Join(node) if self.schema.awaits_types(node) => {
+                    format!("the types of member {node} haven't arrived")
+                }
                 Verdict::Join(node) => {
                     if let Some((_, Answer::Member { genesis })) = round.get(&node)
                         && let Ok(genesis) = Membership::decode(genesis)
@@ -96,7 +98,8 @@ impl Formation<'_> {
                 }
                 Some(Message::Answer { round, answer }) if round == number => {
                     awaited.remove(&from.node);
-                    if matches!(answer, Answer::Member { .. }) && !self.awaits_types(from.node) {
+                    // A member's types are a message of their own, which may be lost.
+                    if matches!(answer, Answer::Member { .. }) && !self.schema.awaits_types(from.node) {
                         return Ok([(from.node, (from.incarnation, answer))].into());
                     }
                     answers.insert(from.node, (from.incarnation, answer));
@@ -104,11 +107,6 @@ impl Formation<'_> {
                 _ => {}
             }
         }
-    }
-
-    /// A member's types are a message of their own, which may be lost.
-    fn awaits_types(&self, node: NodeId) -> bool {
-        self.schema.awaits_types(node, self.transport.wire_version(node))
     }
 
     fn ask(&self, node: NodeId, round: u64) {

@@ -45,7 +45,7 @@ pub struct PeerHealth {
     pub app_version: Option<u32>,
     /// Why the last snapshot transfer to the peer failed, until one succeeds or five minutes pass.
     pub snapshot_error: Option<String>,
-    /// What the peer has reported about its block store; `None` for other applications and for blockraft 0.5 or earlier.
+    /// What the peer has reported about its block store; `None` for other applications.
     #[serde(default)]
     pub blocks: Option<BlockHealth>,
 }

@@ -10,7 +10,6 @@ use blockraft_types::{Membership, NodeId};
 use tokio::sync::watch;
 
 use crate::app::App;
-use crate::digest::Subject;
 use crate::external::peers::Responses;
 use crate::external::responder::Responder;
 use crate::formation::answer_of_member;
@@ -85,8 +84,7 @@ impl<A: App> Inbox<A> {
             Message::Blocks { status, answers } => self.running.take_block_status(from, status, answers),
             Message::HandOver { to, .. } if self.running.driver.is_unfit_to_lead(to) => {}
             Message::HandOver { term, to } => self.running.requests.hand_over(term, to),
-            Message::Compare { token } => self.compare(from.node, token, Subject::Snapshot),
-            Message::CompareFingerprints { token } => self.compare(from.node, token, Subject::Fingerprint),
+            Message::CompareFingerprints { token } => self.compare(from.node, token),
             Message::Compared { token, progress } => {
                 self.running.machine.digests.responses.lock().insert(from.node, (token, progress));
             }
@@ -104,7 +102,7 @@ impl<A: App> Inbox<A> {
             Message::SetVotersResponse { token, refusal } => {
                 self.running.requests.take_voters_response(from.node, token, refusal);
             }
-            Message::Answer { .. } | Message::Chunk { .. } | Message::Types(_) => {}
+            Message::Answer { .. } | Message::Chunk { .. } | Message::Compare { .. } | Message::Types(_) => {}
         }
     }
 
@@ -115,8 +113,8 @@ impl<A: App> Inbox<A> {
         let _nobody_is_adding = self.running.newcomers.send((asker, 0));
     }
 
-    fn compare(&self, asker: NodeId, token: u64, subject: Subject) {
-        let (progress, work) = self.running.machine.digests.request(asker, token, subject);
+    fn compare(&self, asker: NodeId, token: u64) {
+        let (progress, work) = self.running.machine.digests.request(asker, token);
         if let Some(work) = work {
             self.tasks.spawn(work);
         }

@@ -134,7 +134,7 @@ pub use builder::Builder;
 pub use comparison::{Agreement, Comparison};
 pub use error::{Error, ErrorKind};
 pub use external::attachment::{Attachment, StoreRecord};
-pub use external::command::{EncodedCommand, OriginalCommand, Requirements};
+pub use external::command::{EncodedCommand, OriginalCommand};
 pub use external::data::ExternalData;
 pub use external::peers::Peers;
 pub use external::report::{BlockHealth, StoreReport};

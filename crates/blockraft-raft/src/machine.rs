@@ -17,7 +17,7 @@ use crate::app::{App, incomplete_batch};
 use crate::applied::Applied;
 use crate::batch;
 use crate::cancellable::Cancellable;
-use crate::digest::{Digests, Subject};
+use crate::digest::Digests;
 use crate::external::command::EncodedCommand;
 use crate::external::data::ExternalData;
 use crate::external::salvage::salvage;
@@ -214,12 +214,8 @@ impl<A: App> StateMachine for Machine<A> {
                 && let Some((asker, token)) = batch::as_marker(last)
             {
                 let Flusher { state, files, .. } = self.flusher.as_ref();
-                self.digests.marked(asker, token, |subject| {
-                    let take = match subject {
-                        Subject::Snapshot => A::snapshot,
-                        Subject::Fingerprint => A::fingerprint,
-                    };
-                    let frozen = state.freeze_as(take).map(|(_, snapshot)| snapshot);
+                self.digests.marked(asker, token, || {
+                    let frozen = state.freeze_as(A::fingerprint).map(|(_, snapshot)| snapshot);
                     (last.head.position.index, Arc::clone(files), frozen)
                 });
             }

@@ -98,7 +98,7 @@ pub mod request_ids {}
 /// backup, begin with an empty directory again.
 ///
 /// The restored group keeps the backup's group version. An older program fails with
-/// `Unsupported`, and restores nothing. Release 0.4.0 stored no version in its backups, and can't read a backup that has one above 0.
+/// `Unsupported`, and restores nothing. A backup of release 0.4.0 has no version.
 ///
 /// The term starts a trillion above the backup's, so it remains a valid fencing token even if the old group was recovered by force
 /// after the backup. Restoring the same backup twice gives overlapping terms, so take a new backup after a restore.

@@ -1,6 +1,7 @@
 //! The task of a member, from its formation to its stop.
 
 use core::future::pending;
+use core::ops::RangeInclusive;
 use core::pin::Pin;
 use core::sync::atomic::Ordering;
 use core::time::Duration;
@@ -107,7 +108,7 @@ impl<A: App> Member<A> {
         }
         set_addresses(self.own.node, &in_force, self.transport.as_ref(), &self.listed_ids());
         let guard = RollbackGuard::new(self.own, GROUP, self.transport(), &log_state, &in_force, marks);
-        let guard = Arc::new(guard.with_parts_since(PARTS_SINCE).with_omitted_bodies_since(OMITTED_BODIES_SINCE));
+        let guard = Arc::new(guard.with_omitted_bodies());
         self.known.judge_starts_by(guard.starts());
         // Weak, because the fence outlives this task, and the files hold the directory's lock.
         let writer = |name: &'static str| {
@@ -190,7 +191,7 @@ impl<A: App> Member<A> {
         let (request_timeout, (read_indexes, askers)) = (self.shared.request_timeout, mpsc::channel(READ_ASKERS_MAX));
         let running = Arc::new(Running {
             roles: driver.roles(),
-            requests: Requests::new(driver.clone(), Arc::clone(&guard), request_timeout, ASKER_STATE_SINCE),
+            requests: Requests::new(driver.clone(), Arc::clone(&guard), request_timeout),
             driver,
             machine,
             health,
@@ -430,17 +431,8 @@ fn of_disowned(disowned: Disowned) -> Error {
     }
 }
 
-/// The version of the messages between members.
-pub(crate) const WIRE_VERSION: u16 = 5;
-
-/// Every version states its term with a request for a read index.
-const ASKER_STATE_SINCE: u16 = 1;
-
-/// Since this version, large appends and forwards may be sent in parts.
-const PARTS_SINCE: u16 = 2;
-
-/// Since this version, a member fills in the bodies of the entries that it has forwarded.
-const OMITTED_BODIES_SINCE: u16 = 5;
+/// The versions of the messages between members. Release 0.7.0 has version 5, and older members are refused.
+pub(crate) const WIRE_VERSIONS: RangeInclusive<u16> = 5..=5;
 
 /// How often the deadlines of commands are checked. A timer for each command would cost more than the command.
 const EXPIRY_INTERVAL: Duration = Duration::from_millis(100);

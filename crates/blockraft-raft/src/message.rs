@@ -41,7 +41,7 @@ pub(crate) enum Message {
         term: Term,
         to: NodeId,
     },
-    /// Asks for the progress of a comparison of snapshots.
+    /// Retired. It keeps the numbers of the later variants.
     Compare {
         token: u64,
     },
@@ -58,7 +58,7 @@ pub(crate) enum Message {
     Repairing {
         token: u64,
     },
-    /// As `Compare`, for [fingerprints](crate::App::fingerprint).
+    /// Asks for the progress of a comparison of [fingerprints](crate::App::fingerprint).
     CompareFingerprints {
         token: u64,
     },

@@ -12,7 +12,6 @@ use tokio::time::{Instant, timeout, timeout_at};
 use crate::app::App;
 use crate::batch::{COMMAND_BYTES_MAX, Call};
 use crate::error::{Error, ErrorKind, failed, superseded, unavailable};
-use crate::external::command::Requirements;
 use crate::external::data::ExternalData;
 use crate::leadership::Leadership;
 use crate::observer::RequestKind;
@@ -288,7 +287,7 @@ impl<A: App> RaftNode<A> {
         })
     }
 
-    async fn write(&self, (call, Needs { version, of_stores }): (Call, Needs)) -> Result<Replies<A::Reply>, Error> {
+    async fn write(&self, (call, Needs { version, adds_blocks }): (Call, Needs)) -> Result<Replies<A::Reply>, Error> {
         let shared = self.shared();
         let unless_fenced = |kind| shared.superseded_by().map_or(Ok(()), |by| Err(superseded(kind, by)));
         unless_fenced(ErrorKind::Unavailable)?;
@@ -297,12 +296,12 @@ impl<A: App> RaftNode<A> {
             // Boxed, to keep the future of every other command small.
             Box::pin(self.in_time(async { shared.running().await?.require_version(version).await })).await?;
         }
-        if of_stores != Requirements::default() {
+        if adds_blocks {
             let running = match self.if_running() {
                 Some(running) => running,
                 None => Box::pin(self.in_time(shared.running())).await?,
             };
-            if running.admit_command(of_stores)? {
+            if running.admit_blocks()? {
                 Box::pin(self.until_stopped(running.until_a_store_is_recognised(deadline))).await?;
             }
         }
@@ -352,13 +351,13 @@ impl<A: App> RaftNode<A> {
 #[derive(Clone, Copy, Default)]
 struct Needs {
     version: u32,
-    of_stores: Requirements,
+    adds_blocks: bool,
 }
 
 impl Needs {
     fn and<A: App>(self, external: Option<&ExternalData<A, A::Command>>, command: &A::Command) -> Self {
-        let of_stores = external.map_or(self.of_stores, |data| self.of_stores.and(data.requirements(command)));
-        Self { version: self.version.max(A::command_version(command)), of_stores }
+        let adds_blocks = self.adds_blocks || external.is_some_and(|data| data.adds_blocks(command));
+        Self { version: self.version.max(A::command_version(command)), adds_blocks }
     }
 }
 
@@ -381,7 +380,7 @@ fn encode_call<A: App>(
     let mut needs = Needs::default().and(external, first);
     while call.size() <= COMMAND_BYTES_MAX {
         let Some(command) = later.next() else {
-            return Ok((Call { adds_blocks: needs.of_stores.adds_blocks, ..call }, needs));
+            return Ok((Call { adds_blocks: needs.adds_blocks, ..call }, needs));
         };
         call.splits.push(call.bytes.len());
         call = append(call, &command)?;

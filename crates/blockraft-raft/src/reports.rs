@@ -1,7 +1,4 @@
 //! Sends this member's [`Status`] to its peers twice a second, and derives their health from theirs.
-//!
-//! Release 0.3.0 sends no status, and its followers send each other nothing at all. So a process that has never sent
-//! a status counts as reachable while it is connected.
 
 use core::convert::Infallible;
 use core::time::Duration;
@@ -80,7 +77,7 @@ impl<A: App> Running<A> {
             let last_contact = contact.and_then(|contact| Some(contact.heard?.elapsed()));
             let report = contact.and_then(|contact| contact.report.as_ref());
             let report = report.filter(|report| process.is_none_or(|process| process == report.process));
-            let is_silent = report.is_some() && last_contact.is_some_and(|silence| SILENCE_MAX < silence);
+            let is_silent = last_contact.is_some_and(|silence| SILENCE_MAX < silence);
             let connected = process.is_some() && !is_silent;
             let goal = report.filter(|_| connected).map_or(committed, |report| report.committed);
             let blocks = table.blocks.get(&id).filter(|(from, _)| process.is_none_or(|process| process == *from));

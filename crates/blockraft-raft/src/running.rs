@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use blockraft_driver::{DriverHandle, RoleStatus};
 use blockraft_log::Anchor;
-use blockraft_peers::{MembersError, MembersObstacle, ReadIndexAsker, Requests, VoterGoal};
+use blockraft_peers::{MembersError, ReadIndexAsker, Requests, VoterGoal};
 use blockraft_transport::{Peer, PeerAddress, Transport};
 use blockraft_types::{BootNonce, ChangeRefusal, Incarnation, LogIndex, Membership, MembershipChange, NodeId};
 use tokio::sync::{broadcast, mpsc, oneshot, watch};
@@ -144,27 +144,7 @@ impl<A: App> Running<A> {
 
     async fn promote(&self, node: NodeId) -> Result<(), Error> {
         timeout(self.request_timeout, self.refresh_membership()).await.map_err(|_| unavailable())?;
-        match self.change_voters(&VoterGoal::Promote(node)).await {
-            Err(error) if error.kind() == ErrorKind::Unsupported => self.promote_at_earlier_release(node).await,
-            promoted => promoted,
-        }
-    }
-
-    /// Uses the request that every leader knows. It names no configuration, so a late copy could undo a demotion.
-    async fn promote_at_earlier_release(&self, node: NodeId) -> Result<(), Error> {
-        let voter = MembershipChange::Reconfigure { promote: [node].into(), remove: BTreeSet::new() };
-        // The time of a request may end just after the member has caught up, so another obstacle gets a second request.
-        let mut was_behind = true;
-        loop {
-            match self.change(&voter).await {
-                Err(MembersError::NotYet {
-                    reason: MembersObstacle::Leader(ChangeRefusal::NotCaughtUp { .. }),
-                    ..
-                }) if self.is_connected(node) => was_behind = true,
-                Err(MembersError::NotYet { .. }) if was_behind && self.is_connected(node) => was_behind = false,
-                promoted => return promoted.map_err(change_error),
-            }
-        }
+        self.change_voters(&VoterGoal::Promote(node)).await
     }
 
     pub(crate) fn is_connected(&self, node: NodeId) -> bool {

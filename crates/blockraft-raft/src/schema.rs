@@ -89,19 +89,8 @@ impl Schema {
     }
 
     /// Whether the types of `peer` have yet to arrive, before this member may join its group.
-    pub(crate) fn awaits_types(&self, peer: NodeId, wire_version: u16) -> bool {
-        if self.compared.lock().contains(&peer) {
-            return false;
-        }
-        let is_expected = self.expects_types_from(wire_version);
-        if !is_expected {
-            self.log_unchecked("commands", format_args!("member {peer}"));
-        }
-        is_expected
-    }
-
-    fn expects_types_from(&self, wire_version: u16) -> bool {
-        self.check == TypeCheck::On && TYPES_SINCE <= wire_version
+    pub(crate) fn awaits_types(&self, peer: NodeId) -> bool {
+        self.check == TypeCheck::On && !self.compared.lock().contains(&peer)
     }
 
     fn log_unchecked(&self, data: &'static str, source: impl Display) {
@@ -163,6 +152,3 @@ fn not_kept(error: &io::Error) {
 }
 
 pub(crate) const TYPES: &str = "types";
-
-/// Since this wire version, a member describes its types and its snapshots to its peers.
-const TYPES_SINCE: u16 = 4;

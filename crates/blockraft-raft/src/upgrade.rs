@@ -19,8 +19,6 @@ impl<A: App> RaftNode<A> {
     ///
     /// Commands up to this [version](App::command_version) are accepted, and older programs can no longer be members.
     /// The result is 0 before this member has a group, and after it has stopped.
-    ///
-    /// A program built with blockraft 0.3.0 counts as version 0, but doesn't check the group version itself.
     #[must_use]
     #[doc(alias = "cluster_version")]
     pub fn group_version(&self) -> u32 {

@@ -1,6 +1,6 @@
 //! The group version: the highest application version that all members have run at the same time.
 //!
-//! It only rises, so members can spread it as a maximum, without a log entry that older releases couldn't read. Each
+//! It only rises, so members can spread it as a maximum, without a log entry. Each
 //! member stores it, so that commands never again depend on all members being up.
 
 use core::sync::atomic::{AtomicU32, Ordering};

@@ -22,9 +22,8 @@ impl<A: App> RaftNode<A> {
     /// call waits for blocks as [`add_member`](Self::add_member) and [`remove_member`](Self::remove_member) do.
     ///
     /// # Errors
-    /// [`ErrorKind::Invalid`] if `ids` is empty or names a non-member, [`ErrorKind::Conflict`] if another call changed
-    /// the voters meanwhile, and [`ErrorKind::Unsupported`] if the leader runs blockraft 0.4.0 or earlier. After
-    /// [`ErrorKind::Unavailable`] the change may have begun: repeat the call.
+    /// [`ErrorKind::Invalid`] if `ids` is empty or names a non-member, and [`ErrorKind::Conflict`] if another call changed
+    /// the voters meanwhile. After [`ErrorKind::Unavailable`] the change may have begun: repeat the call.
     #[doc(alias = "change_membership", alias = "joint_consensus")]
     pub async fn set_voters(&self, ids: impl IntoIterator<Item = NodeId>) -> Result<(), Error> {
         let ids: BTreeSet<NodeId> = ids.into_iter().collect();
@@ -45,12 +44,11 @@ impl<A: App> RaftNode<A> {
     /// A demoted leader hands over. For a learner, the call does nothing. [`add_member`](Self::add_member) promotes the
     /// member again. With a replicated block store, the call waits for blocks as [`remove_member`](Self::remove_member) does.
     ///
-    /// During a demotion, [`members`](Self::members) lists the member in both `outgoing` and `learners`. An unfinished
-    /// `add_member` call on a member that runs blockraft 0.4.0 can promote a demoted member again.
+    /// During a demotion, [`members`](Self::members) lists the member in both `outgoing` and `learners`.
     ///
     /// # Errors
-    /// [`ErrorKind::Invalid`] for a non-member or the last voter, and [`ErrorKind::Unsupported`] if the leader runs
-    /// blockraft 0.4.0 or earlier. After [`ErrorKind::Unavailable`] the change may have begun: repeat the call.
+    /// [`ErrorKind::Invalid`] for a non-member or the last voter. After [`ErrorKind::Unavailable`] the change may have
+    /// begun: repeat the call.
     #[doc(alias = "demote_voter", alias = "DemoteVoter")]
     pub async fn demote_member(&self, id: NodeId) -> Result<(), Error> {
         self.until_stopped(self.with_fresh_membership().await?.change_voters(&VoterGoal::Demote(id))).await
@@ -102,7 +100,6 @@ impl<A: App> Running<A> {
             let is_voter = self.membership().is_voter(id);
             let demoted = if is_voter { self.change_voters(&VoterGoal::Demote(id)).await } else { Ok(()) };
             if let Err(error) = demoted
-                && error.kind() != ErrorKind::Unsupported
                 && self.membership().incarnation(id).is_some()
             {
                 return Err(error);
@@ -125,7 +122,6 @@ impl<A: App> Running<A> {
         self.requests.change_voters(goal, self).await.map_err(|error| match error {
             VotersError::Members(error) => change_error(error),
             VotersError::Conflict { .. } => ErrorKind::Conflict.saying(error),
-            VotersError::Unsupported { .. } => ErrorKind::Unsupported.saying(error),
             _ => ErrorKind::Unavailable.saying(error),
         })
     }
@@ -145,8 +141,6 @@ impl<A: App> Running<A> {
 }
 
 impl<A: App> VoterLink for Running<A> {
-    const SINCE: u16 = 3;
-
     fn is_up(&self, node: NodeId) -> bool {
         self.is_connected(node)
     }

@@ -126,7 +126,7 @@ pub(crate) async fn assemble(
             let inner =
                 open(TransportContext { cluster, peer, address, credentials }).await.or_kind(ErrorKind::Network)?;
             info!("opened_custom_transport");
-            transport = Arc::new(Guarded::new(inner, Arc::<KnownMembers>::clone(&policy), *WIRE_VERSIONS.end()));
+            transport = Arc::new(Guarded::new(inner, Arc::<KnownMembers>::clone(&policy), WIRE_VERSIONS));
         }
         for (node, address) in peers {
             transport.set_peer(node, Some(address));

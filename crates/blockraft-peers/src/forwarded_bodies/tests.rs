@@ -84,7 +84,7 @@ fn mutated_appends_get_only_bodies_with_the_digests_in_their_heads() {
 }
 
 fn pair() -> [Arc<ForwardedBodies>; 2] {
-    [(); 2].map(|()| Arc::new(ForwardedBodies::new(VERSION)))
+    [(); 2].map(|()| Arc::default())
 }
 
 fn large(byte: u8) -> Bytes {
@@ -108,7 +108,7 @@ fn append(bodies: &[Bytes]) -> RaftMessage {
 
 fn frame_for(to: NodeId, leader: &ForwardedBodies, whole: &RaftMessage) -> Bytes {
     let mut message = whole.clone();
-    leader.omit(to, &mut message, || VERSION);
+    leader.omit(to, &mut message);
     raft::encode(&[message]).unwrap()
 }
 
@@ -125,7 +125,6 @@ fn hex_digit(digit: u8) -> char {
 
 const SENDER: NodeId = NodeId(2);
 const GROUP: GroupId = GroupId(7);
-const VERSION: u16 = 5;
 
 const GOLDEN: &str = concat!(
     // The prelude, which announces no bytes of bodies, and an append with one head.

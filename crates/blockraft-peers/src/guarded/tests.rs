@@ -1,11 +1,12 @@
 //! Tests of the greeting, against a peer whose frames the test writes.
 
+use core::ops::RangeInclusive;
 use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_transport::hooked::{Hooked, Hooks};
 use blockraft_transport::network::endpoint::Endpoint;
-use blockraft_transport::{Incoming, Network, Peer, Transport};
+use blockraft_transport::{Bulk, Incoming, Network, Peer, Transport};
 use blockraft_types::{BootNonce, Incarnation, Membership, NodeId};
 use tokio::time::{advance, timeout};
 
@@ -59,7 +60,7 @@ async fn a_peer_is_shown_only_if_it_greets_and_is_admitted() {
     ] {
         let [ours, theirs] = pair(&Network::new(), 1);
         let policy = KnownMembers::new(Membership::of_voters([(NodeId(2), peer(known_as).incarnation)]));
-        let ours = Guarded::new(ours, Arc::new(policy), 7);
+        let ours = Guarded::new(ours, Arc::new(policy), VERSIONS);
         for text in ["early", "bS\x01", "bS\x01\x09\0", "late"] {
             theirs.send(NodeId(1), text.into()).unwrap();
         }
@@ -71,30 +72,57 @@ async fn a_peer_is_shown_only_if_it_greets_and_is_admitted() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_peer_that_never_greets_keeps_version_1_and_is_seldom_asked() {
+async fn a_peer_that_never_greets_is_not_shown_even_without_a_policy() {
     let [ours, theirs] = pair(&Network::new(), 1);
-    let ours = Guarded::versions_only(ours, 7);
+    let ours = Guarded::versions_only(ours, VERSIONS);
     theirs.send(NodeId(1), "old".into()).unwrap();
-    assert_eq!(events(&*ours, 86_400_000).await, [Incoming::Connected(peer(2)), frame(2, "old")]);
-    assert_eq!(events(&*theirs, 1).await[1..], vec![frame(1, GREETING); 10]);
-    assert_eq!(ours.wire_version(NodeId(2)), 1);
-    ours.send(NodeId(2), "frame".into()).unwrap();
+    assert_eq!(events(&*ours, 10_000).await, []);
+    assert!(ours.send(NodeId(2), "frame".into()).is_err());
+    assert_eq!(ours.connect_failure(NodeId(2)).as_deref(), Some("it is connected, but sends no greeting"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_peer_below_the_oldest_version_exchanges_no_frames_and_the_status_says_how_to_upgrade() {
+    // Version 3 is the control.
+    for (greeting, is_accepted) in [("bS\x01\x02\0", false), ("bS\x01\x03\0", true)] {
+        for has_policy in [true, false] {
+            let [ours, theirs] = pair(&Network::new(), 1);
+            let ours: Arc<dyn Transport> =
+                if has_policy { Arc::new(guarded(ours, None)) } else { Guarded::versions_only(ours, VERSIONS) };
+            for text in [greeting, "vote"] {
+                theirs.send(NodeId(1), text.into()).unwrap();
+            }
+            let shown = if is_accepted { vec![Incoming::Connected(peer(2)), frame(2, "vote")] } else { Vec::new() };
+            assert_eq!(events(&*ours, 1_000).await, shown);
+            assert_eq!(ours.send(NodeId(2), "append".into()).is_ok(), is_accepted);
+            assert_eq!(ours.peers()[0].connected.is_some(), is_accepted);
+
+            let transfer = theirs.bulk(NodeId(1), Bulk { header: "header".into(), body: "block".into() });
+            let second = Duration::from_secs(1);
+            let (_sent, received) = tokio::join!(timeout(second, transfer), timeout(second, ours.receive_bulk()));
+            assert_eq!(received.is_ok(), is_accepted);
+
+            let advice = ours.connect_failure(NodeId(2)).unwrap_or_default();
+            assert_eq!(advice.ends_with("stop all members, and upgrade them together"), !is_accepted, "{advice}");
+        }
+    }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_lost_greeting_is_repeated_while_frames_wait_and_the_version_ends_with_the_connection() {
     let network = Network::new();
     let [ours, theirs] = pair(&network, 1);
-    let ours = Guarded::versions_only(ours, 7);
+    let ours = Guarded::versions_only(ours, VERSIONS);
     network.cut(NodeId(1), NodeId(2));
-    assert_eq!(ours.receive().await, Some(Incoming::Connected(peer(2))));
+    assert_eq!(events(&*ours, 1).await, []);
     network.heal(NodeId(1), NodeId(2));
     theirs.send(NodeId(1), "waiting".into()).unwrap();
     advance(REPEAT_INTERVAL).await;
-    assert_eq!(ours.receive().await, Some(frame(2, "waiting")));
+    assert_eq!(events(&*ours, 1).await, []);
     assert_eq!(events(&*theirs, 1).await[1..], [frame(1, GREETING)]);
     theirs.send(NodeId(1), "bS\x02\x05\0".into()).unwrap();
-    assert_eq!((events(&*ours, 60_000).await, events(&*theirs, 1).await), (Vec::new(), Vec::new()));
+    assert_eq!(events(&*ours, 60_000).await, [Incoming::Connected(peer(2))]);
+    assert_eq!(events(&*theirs, 1).await, []);
     assert_eq!(ours.wire_version(NodeId(2)), 5);
     network.disconnect(NodeId(1), NodeId(2));
     assert_eq!(ours.receive().await, Some(Incoming::Disconnected(NodeId(2))));
@@ -104,8 +132,8 @@ async fn a_lost_greeting_is_repeated_while_frames_wait_and_the_version_ends_with
 #[tokio::test(start_paused = true)]
 async fn a_transport_that_knows_the_version_carries_no_greeting() {
     let [ours, theirs] = pair(&Network::new(), 3);
-    assert!(Arc::ptr_eq(&Guarded::versions_only(Arc::clone(&theirs), 7), &theirs));
-    let ours = Guarded::versions_only(ours, 7);
+    assert!(Arc::ptr_eq(&Guarded::versions_only(Arc::clone(&theirs), VERSIONS), &theirs));
+    let ours = Guarded::versions_only(ours, VERSIONS);
     assert_eq!(events(&*ours, 60_000).await, [Incoming::Connected(peer(2))]);
     assert_eq!(events(&*theirs, 1).await, [Incoming::Connected(peer(1))]);
     assert_eq!(ours.wire_version(NodeId(2)), 3);
@@ -116,7 +144,7 @@ async fn a_removal_is_reported_only_to_a_peer_that_dials() {
     let network = Network::new();
     let mut alone = Membership::of_voters([(NodeId(1), peer(1).incarnation)]);
     alone.removed_through = Some(NodeId(2));
-    let ours = Guarded::new(Arc::new(network.endpoint(peer(1))), Arc::new(KnownMembers::new(alone)), 7);
+    let ours = Guarded::new(Arc::new(network.endpoint(peer(1))), Arc::new(KnownMembers::new(alone)), VERSIONS);
     let theirs = network.endpoint(peer(2));
     ours.set_peer(NodeId(2), Some(network.address()));
     assert_eq!(events(&ours, 1_000).await, []);
@@ -163,7 +191,7 @@ fn guarded(transport: Arc<dyn Transport>, heard: Option<Peer>) -> Guarded {
     heard.into_iter().for_each(|peer| starts.heard(peer));
     let policy = KnownMembers::new(Membership::of_voters([(NodeId(2), peer(2).incarnation)]));
     policy.judge_starts_by(starts);
-    Guarded::new(transport, Arc::new(policy), 7)
+    Guarded::new(transport, Arc::new(policy), VERSIONS)
 }
 
 /// Connects a process of node 2, and returns the notices that it gets after its greeting.
@@ -243,7 +271,7 @@ async fn a_queued_reconnection_from_before_a_restart_does_not_make_the_new_proce
 #[tokio::test(start_paused = true)]
 async fn a_refusal_is_the_connect_failure_until_the_peer_greets() {
     let [ours, theirs] = pair(&Network::new(), 1);
-    let ours = Guarded::new(ours, Arc::new(KnownMembers::new(Membership::default())), 7);
+    let ours = Guarded::new(ours, Arc::new(KnownMembers::new(Membership::default())), VERSIONS);
     for (notice, cause) in [("bS\x04\x07\0", Some("it reports this node as removed")), (GREETING, None)] {
         theirs.send(NodeId(1), notice.into()).unwrap();
         events(&ours, 1).await;
@@ -266,6 +294,8 @@ fn each_mutation_that_lets_a_clone_stop_its_original_is_caught() {
         assert!(std::panic::catch_unwind(test).is_err(), "nothing catches {mutation}");
     }
 }
+
+const VERSIONS: RangeInclusive<u16> = 3..=7;
 
 /// The released bytes of a greeting with version 7.
 const GREETING: &str = "bS\x01\x07\0";

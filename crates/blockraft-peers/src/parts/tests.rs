@@ -29,7 +29,7 @@ fn pair() -> [Parts; 2] {
     [(SENDER, RECEIVER), (RECEIVER, SENDER)].map(|(node, other)| {
         let end = network.endpoint(Peer { node, incarnation: Incarnation::from_bytes([1; 16]), boot: BootNonce(1) });
         end.set_peer(other, Some(network.address()));
-        Parts { since: Some(2), ..Parts::new(Arc::new(end), HEADER.group) }
+        Parts::new(Arc::new(end), HEADER.group)
     })
 }
 

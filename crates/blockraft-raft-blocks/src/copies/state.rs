@@ -5,7 +5,6 @@ pub(super) mod ownership;
 pub(super) mod removals;
 pub(super) mod schedule;
 
-use core::marker::PhantomData;
 use std::collections::BTreeSet;
 use std::io;
 
@@ -18,9 +17,7 @@ use crate::copies::state::schedule::Schedule;
 use crate::key::Key;
 use crate::list::List;
 
-/// `Block` is a parameter only because `CidBlocks<S>` was released without a bound on `S`.
-pub(crate) struct Copies<B, Block = <B as Backend>::Block> {
-    pub(super) backend: PhantomData<fn() -> B>,
+pub(crate) struct Copies<B: Backend> {
     pub(super) list: List,
     /// Whether the store outlasts the process.
     pub(super) is_durable: bool,
@@ -29,7 +26,7 @@ pub(crate) struct Copies<B, Block = <B as Backend>::Block> {
     pub(super) stage: Stage,
     pub(super) install: Install,
     pub(super) ownership: Ownership,
-    pub(super) held: Held<Block>,
+    pub(super) held: Held<B::Block>,
     pub(super) unflushed: Unflushed,
     pub(super) removals: Removals,
     pub(super) queue: Queue,

@@ -7,7 +7,7 @@
 //! | 34 | the held blocks, only in a local snapshot | so many puts |
 //! | 35 | the application's [entries](super::entries), after all other sections | its pairs |
 //!
-//! A section is omitted if it has nothing to say, so that release 0.6 can read the snapshots of a group that it is still part of.
+//! A section is omitted if it has nothing to say.
 
 use std::io::{self, Write};
 

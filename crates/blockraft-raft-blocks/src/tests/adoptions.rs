@@ -48,6 +48,28 @@ pub(super) async fn an_adoption_returns_once_a_majority_has_the_blocks() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_quorum_adopts_and_ignores_codecs_and_the_third_member_catches_up() {
+    for needs_snapshot in [false, true] {
+        for group in Group::of_both_kinds(3) {
+            let mut group = group.started(0).await;
+            group.shut_down(3).await;
+            group.store(1).replace(with(0..9).1.blocks());
+            soon(group[1].ignore_codecs()).await.unwrap();
+            assert_eq!(soon(group[1].adopt(cids(0..9))).await.unwrap(), Adopted { added: 9, lost: 0 });
+            group.store(2).assert_holds(0..9);
+            if needs_snapshot {
+                group.compact().await;
+            }
+
+            group.start(3).await;
+            group.until_missing(3, 0).await;
+            group.until_holds(3, 0..9).await;
+            assert_eq!(group[3].read(|blocks| (blocks.count(), blocks.ignores_codecs())).await.unwrap(), (9, true));
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
 pub(super) async fn a_restart_does_not_repeat_an_earlier_delete_of_an_adopted_block() {
     for group in Group::of_both_kinds(1) {
         let mut group = group.started(1).await;
@@ -74,8 +96,6 @@ async fn an_adoption_that_could_only_list_lost_blocks_is_refused() {
     assert_says(&group[2].adopt(cids(0..1)).await.unwrap_err(), "adopt it at the member that has it");
     assert_says(&group[1].adopt([Ok(unknown)]).await.unwrap_err(), "implement `CidStore::digest`");
     assert_says(&group[1].adopt([Err(io::Error::other("unreadable"))]).await.unwrap_err(), "unreadable");
-    group.shut_down(3).await;
-    assert_says(&group[1].adopt(cids(0..1)).await.unwrap_err(), "check member 3");
     let volatile = Cids::volatile(group.store(1));
     assert_says(&check_durable(&volatile).unwrap_err(), "use `put_many`");
     assert_eq!(group[1].read(Cids::count).await.unwrap(), 0);

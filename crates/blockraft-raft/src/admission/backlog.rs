@@ -1,6 +1,6 @@
 //! How far this member and a majority of the voters are behind in applying.
 //!
-//! A voter counts as behind only while it says so. One that is down, or runs 0.6.0 or earlier, therefore holds up nobody.
+//! A voter counts as behind only while it says so. One that is down therefore holds up nobody.
 //! Otherwise the loss of a fast member would stop all writes until a slow one had caught up.
 
 use core::cmp::Reverse;

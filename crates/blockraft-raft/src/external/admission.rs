@@ -1,30 +1,25 @@
-//! Refuses the commands that a store has no space for, that could end up on an unmounted volume, or that a member can't read.
+//! Refuses the blocks that a store has no space for, or that could end up on an unmounted volume.
 
 use blockraft_types::NodeId;
 use tokio::time::{Instant, sleep};
 
 use crate::app::App;
 use crate::error::{Error, ErrorKind};
-use crate::external::command::Requirements;
-use crate::external::report::{STORE_CONDITION_SINCE, StoreReport};
+use crate::external::report::StoreReport;
 use crate::running::{RETRY_PAUSE, Running};
 
 impl<A: App> Running<A> {
-    /// Fails unless the members meet `requirements`. Returns whether the caller must still await
+    /// Fails unless the voters can store more blocks. Returns whether the caller must still await
     /// [`until_a_store_is_recognised`](Self::until_a_store_is_recognised).
-    pub(crate) fn admit_command(&self, requirements: Requirements) -> Result<bool, Error> {
-        if 0 < requirements.since_release {
-            self.check_releases(requirements.since_release)?;
-        }
-        let Some(store) = self.store.as_ref().filter(|_| requirements.adds_blocks) else { return Ok(false) };
+    pub(crate) fn admit_blocks(&self) -> Result<bool, Error> {
+        let Some(store) = &self.store else { return Ok(false) };
         let own = store.report();
         self.check_stores(&own).map(|()| !own.is_recognised && !self.has_recognised_peer())
     }
 
     /// Right after a start, no member knows yet whether the blocks that its store lacks are anywhere else.
     pub(crate) async fn until_a_store_is_recognised(&self, deadline: Instant) -> Result<(), Error> {
-        let requirements = Requirements { adds_blocks: true, since_release: 0 };
-        while self.admit_command(requirements)? {
+        while self.admit_blocks()? {
             if deadline <= Instant::now() {
                 return Err(unrecognised(self.driver.node(), "no connected voter has a recognised store either"));
             }
@@ -40,10 +35,10 @@ impl<A: App> Running<A> {
 
     /// Whether a connected voter has reported that its store is the one that it had before.
     pub(crate) fn has_recognised_peer(&self) -> bool {
-        self.peers().iter().filter(|peer| peer.is_voter && peer.connected).any(|peer| {
-            self.transport.wire_version(peer.id) < STORE_CONDITION_SINCE
-                || self.store_condition(peer.id).is_some_and(|condition| condition.is_recognised)
-        })
+        self.peers()
+            .iter()
+            .filter(|peer| peer.is_voter && peer.connected)
+            .any(|peer| self.store_condition(peer.id).is_some_and(|condition| condition.is_recognised))
     }
 
     fn check_stores(&self, own: &StoreReport) -> Result<(), Error> {
@@ -60,18 +55,6 @@ impl<A: App> Running<A> {
             check_store(peer.id, &StoreReport::of_peer(health, 0, self.store_condition(peer.id)))?;
         }
         Ok(())
-    }
-
-    fn check_releases(&self, release: u16) -> Result<(), Error> {
-        // Release 0.6 has the wire version 4, and each later one has the next.
-        let is_earlier = |id| self.transport.wire_version(id) < release.saturating_sub(2);
-        let peers = self.peers();
-        let Some(peer) = peers.iter().find(|peer| !peer.connected || is_earlier(peer.id)) else { return Ok(()) };
-        let kind = if peer.connected { ErrorKind::Unsupported } else { ErrorKind::Unavailable };
-        Err(kind.saying(format_args!(
-            "this call needs all members up, with blockraft 0.{release} or later: check member {}",
-            peer.id
-        )))
     }
 }
 

@@ -4,7 +4,7 @@ use core::fmt;
 use std::io;
 use std::sync::Arc;
 
-use crate::external::command::{EncodedCommand, OriginalCommand, Requirements};
+use crate::external::command::{EncodedCommand, OriginalCommand};
 use crate::external::store::{ExternalCommands, ExternalStore, SnapshotPurpose};
 use crate::snapshot::Snapshot;
 
@@ -42,8 +42,8 @@ impl<A: 'static, C: 'static> ExternalData<A, C> {
         self.0.snapshot_for(app, purpose)
     }
 
-    pub(crate) fn requirements(&self, command: &C) -> Requirements {
-        self.0.requirements(command)
+    pub(crate) fn adds_blocks(&self, command: &C) -> bool {
+        self.0.adds_blocks(command)
     }
 
     pub(crate) fn salvage(&self, mut commands: impl Iterator<Item = C>) -> io::Result<()> {
@@ -70,7 +70,7 @@ impl<A, C> fmt::Debug for ExternalData<A, C> {
 trait Layer<A, C>: Send + Sync {
     fn store(&self) -> Arc<dyn ExternalStore>;
     fn snapshot_for(&self, app: &A, purpose: SnapshotPurpose) -> Option<Snapshot>;
-    fn requirements(&self, command: &C) -> Requirements;
+    fn adds_blocks(&self, command: &C) -> bool;
     fn salvage(&self, command: &C) -> io::Result<()>;
     fn finish_salvage(&self) -> io::Result<()>;
     /// The store, if the commands of `A` are its own.
@@ -88,8 +88,8 @@ impl<A, C: 'static> Layer<A, C> for Innermost<C> {
         self.0.snapshot_for(purpose)
     }
 
-    fn requirements(&self, command: &C) -> Requirements {
-        self.0.requirements(command)
+    fn adds_blocks(&self, command: &C) -> bool {
+        self.0.adds_blocks(command)
     }
 
     fn salvage(&self, command: &C) -> io::Result<()> {
@@ -122,9 +122,8 @@ impl<W, D, A: 'static, C: 'static> Layer<W, D> for Wrapper<W, D, A, C> {
         Some((self.snapshot)(app, inner))
     }
 
-    fn requirements(&self, command: &D) -> Requirements {
-        let each = (self.commands)(command).iter().map(|command| self.data.requirements(command));
-        each.fold(Requirements::default(), Requirements::and)
+    fn adds_blocks(&self, command: &D) -> bool {
+        (self.commands)(command).iter().any(|command| self.data.adds_blocks(command))
     }
 
     fn salvage(&self, command: &D) -> io::Result<()> {

@@ -84,9 +84,7 @@ impl Peers {
     /// The members that can take a request now.
     #[must_use]
     pub fn connected(&self) -> Vec<NodeId> {
-        let mut peers = self.group.connected();
-        peers.retain(|peer| REPAIR_SINCE <= self.group.transport().wire_version(*peer));
-        peers
+        self.group.connected()
     }
 
     /// Waits until this member has applied all entries that were committed before the call.
@@ -155,9 +153,6 @@ impl fmt::Debug for Peers {
         f.debug_struct("Peers").finish_non_exhaustive()
     }
 }
-
-/// The wire version that introduced these requests.
-const REPAIR_SINCE: u16 = 3;
 
 /// Notices of a transfer that may wait in front of the response.
 const NOTICES_MAX: usize = 8;

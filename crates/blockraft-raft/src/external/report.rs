@@ -39,7 +39,7 @@ pub struct StoreReport {
 }
 
 impl StoreReport {
-    /// A peer without a `condition` runs an earlier release, or its message is under way.
+    /// A peer has no `condition` while its message is under way.
     pub(crate) fn of_peer(health: BlockHealth, progress: u64, condition: Option<StoreCondition>) -> Self {
         let usual = StoreCondition { is_recognised: true, unconfirmed_losses: 0, error: None };
         let StoreCondition { is_recognised, unconfirmed_losses, error } = condition.unwrap_or(usual);
@@ -64,7 +64,7 @@ impl StoreReport {
     }
 }
 
-/// The part of a [`StoreReport`] that members have sent each other since release 0.6.
+/// The part of a [`StoreReport`] that the completeness rules depend on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct BlockReport {
     pub(crate) health: BlockHealth,
@@ -78,8 +78,5 @@ pub(crate) struct StoreCondition {
     pub(crate) unconfirmed_losses: u64,
     pub(crate) error: Option<String>,
 }
-
-/// The wire version that introduced [`StoreCondition`].
-pub(crate) const STORE_CONDITION_SINCE: u16 = 5;
 
 const ERROR_CHARS_MAX: usize = 400;

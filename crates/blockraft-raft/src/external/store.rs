@@ -9,7 +9,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::external::attachment::Attachment;
-use crate::external::command::{EncodedCommand, OriginalCommand, Requirements};
+use crate::external::command::{EncodedCommand, OriginalCommand};
 use crate::external::peers::Peers;
 use crate::external::report::StoreReport;
 use crate::snapshot::Snapshot;
@@ -60,8 +60,8 @@ pub trait ExternalStore: Send + Sync + 'static {
 
 /// What a member needs to know about the commands `C` of an [`ExternalStore`].
 pub trait ExternalCommands<C>: ExternalStore {
-    /// What the members must offer before `command` enters the log.
-    fn requirements(&self, command: &C) -> Requirements;
+    /// Whether `command` adds a block. It is then refused while a voter's store is full or may be unmounted.
+    fn adds_blocks(&self, command: &C) -> bool;
 
     /// Keeps the blocks of a command whose log entry a snapshot of another member has replaced. The snapshot may omit blocks,
     /// and this log may have one of the copies that made a put durable. The command may be uncommitted. May block.

@@ -1,6 +1,6 @@
 //! Records the types of the items that a snapshot contains, and compares them with the types that `restore` reads.
 //!
-//! Earlier releases must be able to read a snapshot, so its description is separate and names it by its checksum: in the file
+//! The description is separate from the snapshot, and names it by its checksum: in the file
 //! `snapshot-types`, in a message to the receiving member, or at the end of a backup.
 
 use std::io::{self, Write};
@@ -107,11 +107,11 @@ impl Schema {
         self.received.lock().newest = Some(types);
     }
 
-    /// Whether the received snapshot with this checksum has yet to get a description from a peer of this wire version.
-    pub(crate) fn awaits_description(&self, checksum: u128, wire_version: u16) -> bool {
+    /// Whether the received snapshot with this checksum has yet to get its description.
+    pub(crate) fn awaits_description(&self, checksum: u128) -> bool {
         let mut received = self.received.lock();
         received.matched = received.newest.take_if(|types| types.checksum == checksum);
-        received.matched.is_none() && self.expects_types_from(wire_version)
+        received.matched.is_none() && self.check == TypeCheck::On
     }
 
     /// Records the description of the received snapshot, if its sender gave one.

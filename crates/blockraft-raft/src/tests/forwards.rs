@@ -36,14 +36,6 @@ async fn concurrent_commands_of_all_members_cross_two_links_each() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_member_of_an_earlier_wire_version_gets_its_command_back() {
-    let group = Group::planned(3);
-    group.traffic.lock().wire_version = Some(4);
-    let group = group.started().await;
-    assert_eq!(transfers(&group, BYTES, append(&group, group.roles()[1], BYTES)).await, 3);
-}
-
-#[tokio::test(start_paused = true)]
 async fn a_sender_that_no_longer_has_the_body_gets_it_without_waiting_for_a_heartbeat() {
     for restarts in [false, true] {
         let (mut group, taps) = (Group::planned(3), Taps::default());

@@ -34,8 +34,8 @@ pub(super) struct Traffic {
     pub(super) bytes: usize,
     /// All messages that fit are lost.
     pub(super) drops: Option<fn(&Message) -> bool>,
-    /// The wire version that all greetings state, if not the current one.
-    pub(super) wire_version: Option<u8>,
+    /// The wire version that new greetings to a member state, if not the current one.
+    pub(super) versions_told_to: BTreeMap<NodeId, u8>,
     pub(super) damages_next_chunk: bool,
     pub(super) damages_all_chunks: bool,
     /// Only for tests with `start_paused`.
@@ -72,7 +72,7 @@ impl Hooks for Link {
     fn send(&self, to: NodeId, frame: Bytes) -> Result<(), SendError> {
         SendError::check_size(&frame)?;
         let mut traffic = self.traffic.lock();
-        let frame = match (traffic.wire_version, frame.as_ref()) {
+        let frame = match (traffic.versions_told_to.get(&to).copied(), frame.as_ref()) {
             (Some(version), [b'b', b'S', kind, ..]) => vec![b'b', b'S', *kind, version, 0].into(),
             _ => frame,
         };

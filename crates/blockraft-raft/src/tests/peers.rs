@@ -13,6 +13,7 @@ use crate::health::PeerHealth;
 use crate::message::Message;
 use crate::tests::group::{COMPACTION, Group, MANY, assert_error, pass, soon};
 use crate::tests::transfers::with_lagging_member;
+use crate::tests::type_changes::logged;
 
 fn seen(group: &Group, at: u64, id: u64) -> PeerHealth {
     group[at].peers().into_iter().find(|peer| peer.id == NodeId(id)).unwrap()
@@ -62,20 +63,49 @@ async fn a_dead_member_is_logged_once_a_minute_until_it_returns() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_silent_peer_is_down_unless_its_release_sends_no_status() {
-    let group = Group::planned(3);
-    let mute = |group: &Group| group.traffic.lock().drops = Some(|message| matches!(message, Message::Status(_)));
-    mute(&group);
-    let group = group.started().await;
+async fn a_silent_peer_is_down_even_if_its_process_has_sent_no_status() {
+    let mut group = Group::of(3).await;
     let [_, follower, other] = group.roles();
-    let error = group[follower].transfer_leadership(NodeId(other)).await.unwrap_err();
-    assert_error(&error, ErrorKind::Unsupported, "upgrade");
-    assert!(seen(&group, follower, other).connected);
-    group.traffic.lock().drops = None;
-    pass(1_000).await;
-    mute(&group);
-    pass(4_000).await;
-    assert!(!seen(&group, follower, other).connected);
+    for restarts in [false, true] {
+        pass(1_000).await;
+        assert!(seen(&group, follower, other).connected);
+        group.traffic.lock().drops = Some(|message| matches!(message, Message::Status(_)));
+        if restarts {
+            group.crash(other).await;
+            group.start(other).await.unwrap();
+        }
+        pass(5_000).await;
+        assert!(!seen(&group, follower, other).connected);
+        group.traffic.lock().drops = None;
+    }
+}
+
+/// Release 0.6.0 greets with version 4. The control is version 5, that of 0.7.0.
+#[tokio::test(start_paused = true)]
+async fn a_member_older_than_0_7_0_gets_no_entries_and_the_operator_learns_how_to_upgrade() {
+    const ADVICE: &str = "stop all members, and upgrade them together";
+
+    for (version, is_accepted) in [(4, false), (5, true)] {
+        let mut group = Group::of(3).await;
+        let [leader, follower, old] = group.roles();
+        group.shut_down(old).await;
+        group.write(leader, 1).await;
+        group.traffic.lock().versions_told_to = [leader, follower].map(|id| (NodeId(id), version)).into();
+        let return_of_old = async {
+            group.start(old).await.unwrap();
+            pass(5_000).await;
+        };
+        let events = logged("refused_old_member", return_of_old).await;
+        assert_eq!(events.len(), if is_accepted { 0 } else { 2 }, "{events:?}");
+        assert!(events.iter().all(|event| event.contains(ADVICE)), "{events:?}");
+        for at in [leader, follower] {
+            let peer = seen(&group, at, old);
+            assert_eq!(peer.connected, is_accepted);
+            assert_eq!(peer.connect_failure.is_some_and(|cause| cause.contains(ADVICE)), !is_accepted);
+        }
+        assert_eq!(group[old].last_entry() == group[leader].last_entry(), is_accepted);
+        group.write(leader, 1).await;
+    }
 }
 
 #[tokio::test(start_paused = true)]

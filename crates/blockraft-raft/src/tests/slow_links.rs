@@ -8,6 +8,7 @@ use blockraft_transport::hooked::{Hooked, Hooks};
 use blockraft_transport::{Binding, SendError, Transport, TransportOpener};
 use blockraft_types::NodeId;
 use bytes::Bytes;
+use parking_lot::Mutex;
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
@@ -36,7 +37,7 @@ async fn a_command_that_outlasts_the_commit_stall_timeout_is_sent_once() {
 
 #[tokio::test(start_paused = true)]
 async fn a_forward_that_delays_the_only_followers_replies_causes_no_election() {
-    let group = start(10, Release::Current).await;
+    let group = start(10, Queue::CountingBytes).await;
     let ([leader, follower, down], before) = (group.roles(), term(&group));
     group.isolate(down);
     assert_eq!(Load { rounds: 1, ..LARGE }.run(&group, follower).await, 0);
@@ -45,7 +46,7 @@ async fn a_forward_that_delays_the_only_followers_replies_causes_no_election() {
 
 #[tokio::test(start_paused = true)]
 async fn a_follower_serves_reads_while_the_link_stays_full() {
-    let group = start(10, Release::Current).await;
+    let group = start(10, Queue::CountingBytes).await;
     let [leader, follower, _] = group.roles();
     let read = async {
         pass(100).await;
@@ -57,7 +58,7 @@ async fn a_follower_serves_reads_while_the_link_stays_full() {
 #[tokio::test(start_paused = true)]
 async fn a_follower_catches_up_on_more_than_the_queue_holds_at_the_links_rate() {
     let load = Load { mbit: 10, callers: 1, rounds: 24, bytes: 1_000_000 };
-    let group = start(load.mbit, Release::Current).await;
+    let group = start(load.mbit, Queue::CountingBytes).await;
     let ([leader, behind, other], before) = (group.roles(), term(&group));
     group.isolate(behind);
     assert_eq!(load.run(&group, leader).await, 0);
@@ -72,7 +73,7 @@ async fn a_follower_catches_up_on_more_than_the_queue_holds_at_the_links_rate() 
 
 #[tokio::test(start_paused = true)]
 async fn a_leader_that_fails_during_a_large_append_is_replaced_at_once() {
-    let group = start(10, Release::Current).await;
+    let group = start(10, Queue::CountingBytes).await;
     let [leader, second, third] = group.roles();
     let failover = async {
         pass(1_000).await;
@@ -85,7 +86,7 @@ async fn a_leader_that_fails_during_a_large_append_is_replaced_at_once() {
 
 #[tokio::test(start_paused = true)]
 async fn large_commands_pass_a_queue_that_holds_few_frames() {
-    let group = start(LARGE.mbit, Release::CountingFrames).await;
+    let group = start(LARGE.mbit, Queue::CountingFrames).await;
     assert_eq!(Load { rounds: 2, ..LARGE }.run(&group, group.roles()[1]).await, 0);
 }
 
@@ -123,18 +124,18 @@ fn a_fixed_timeout_for_a_read_index_is_caught() {
     );
 }
 
-/// Also the negative control of the other tests.
+/// The negative control of the other tests.
 #[tokio::test(start_paused = true)]
-async fn members_of_the_first_wire_version_get_whole_frames_and_hold_elections() {
-    let group = start(LARGE.mbit, Release::First).await;
+async fn large_frames_that_travel_whole_cause_elections() {
+    let group = start(LARGE.mbit, Queue::JoiningParts).await;
     let before = term(&group);
-    assert_eq!(LARGE.run(&group, group.roles()[1]).await, 0);
+    LARGE.run(&group, group.roles()[0]).await;
     assert!(before < term(&group));
 }
 
 /// Runs the load at the leader, and at a follower, whose commands cross two links.
 async fn check(load: Load) {
-    let group = start(load.mbit, Release::Current).await;
+    let group = start(load.mbit, Queue::CountingBytes).await;
     let ([leader, follower, _], before) = (group.roles(), term(&group));
     for (at, links) in [(leader, 1), (follower, 2)] {
         let began = Instant::now();
@@ -170,12 +171,12 @@ impl Load {
     }
 }
 
-async fn start(mbit: usize, release: Release) -> Group {
+async fn start(mbit: usize, kind: Queue) -> Group {
     let mut group = Group::default();
     group.listed = vec![1, 2, 3];
     for id in 1..=3 {
         let network = group.network.clone();
-        let open = move |binding: Binding| async move { Ok(Paced::new(network.open(binding).await?, mbit, release)) };
+        let open = move |binding: Binding| async move { Ok(Paced::new(network.open(binding).await?, mbit, kind)) };
         let builder = group.builder(id).transport(open);
         let node = builder.start_with(StdRng::seed_from_u64(id), |member| drop(tokio::spawn(member))).await.unwrap();
         group.nodes.insert(id, node);
@@ -196,23 +197,24 @@ const fn transfer_time(bytes: usize, mbit: usize) -> Duration {
 #[derive(Debug)]
 struct Paced {
     inner: Arc<dyn Transport>,
-    release: Release,
+    kind: Queue,
+    joined: Mutex<BTreeMap<NodeId, Vec<u8>>>,
     queues: BTreeMap<NodeId, (mpsc::UnboundedSender<Queued>, Arc<Semaphore>)>,
 }
 
 type Queued = (Instant, Bytes, OwnedSemaphorePermit);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Release {
-    Current,
-    /// Greetings state wire version 1.
-    First,
-    /// The current release, over a queue that holds 64 frames of any size.
+enum Queue {
+    CountingBytes,
+    /// It holds 64 frames of any size.
     CountingFrames,
+    /// It joins the parts of a frame again, so that nobody sees the frame progress.
+    JoiningParts,
 }
 
 impl Paced {
-    fn new(inner: Arc<dyn Transport>, mbit: usize, release: Release) -> Arc<Hooked<Self>> {
+    fn new(inner: Arc<dyn Transport>, mbit: usize, kind: Queue) -> Arc<Hooked<Self>> {
         let queues = [1, 2, 3].map(NodeId).map(|to| {
             let ((queue, mut frames), inner) = (mpsc::unbounded_channel::<Queued>(), Arc::clone(&inner));
             tokio::spawn(async move {
@@ -225,7 +227,21 @@ impl Paced {
             });
             (to, (queue, Arc::new(Semaphore::new(8 << 20))))
         });
-        Arc::new(Hooked(Self { inner, release, queues: queues.into() }))
+        Arc::new(Hooked(Self { inner, kind, queues: queues.into(), joined: Mutex::default() }))
+    }
+
+    /// The frame to queue; `None` while a frame that is being joined lacks parts.
+    fn join_parts(&self, to: NodeId, frame: Bytes) -> Option<Bytes> {
+        if self.kind != Queue::JoiningParts || !matches!(frame.as_ref(), [b'b', b'P', 1 | 2, ..]) {
+            return Some(frame);
+        }
+        // The header of a part ends with the length of its frame.
+        let (header, part) = frame.split_at(27);
+        let length = u32::from_le_bytes(*header.last_chunk().unwrap()) as usize;
+        let mut joined = self.joined.lock();
+        let bytes = joined.entry(to).or_default();
+        bytes.extend_from_slice(part);
+        (bytes.len() == length).then(|| core::mem::take(bytes).into())
     }
 }
 
@@ -235,13 +251,9 @@ impl Hooks for Paced {
     }
 
     fn send(&self, to: NodeId, frame: Bytes) -> Result<(), SendError> {
-        let frame = match (self.release, frame.as_ref()) {
-            (Release::First, [b'b', b'S', kind, ..]) => vec![b'b', b'S', *kind, 1, 0].into(),
-            (Release::First, [b'b', b'P', ..]) => panic!("wire version 1 has no parts"),
-            _ => frame,
-        };
+        let Some(frame) = self.join_parts(to, frame) else { return Ok(()) };
         let (queue, capacity) = &self.queues[&to];
-        let cost = if self.release == Release::CountingFrames { (8 << 20) / 64 } else { frame.len() as u32 };
+        let cost = if self.kind == Queue::CountingFrames { (8 << 20) / 64 } else { frame.len() as u32 };
         let place = Arc::clone(capacity).try_acquire_many_owned(cost);
         let place = place.map_err(|_| SendError::QueueFull { peer: to })?;
         queue.send((Instant::now(), frame, place)).map_err(|_| SendError::Closed)

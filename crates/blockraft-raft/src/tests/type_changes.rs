@@ -308,7 +308,7 @@ async fn an_edited_item_after_raw_bytes_is_refused() {
 }
 
 /// Adds a member with the program `A` to a group with a snapshot. The messages that `is_lost` selects are lost for two seconds.
-async fn join_with_losses<A: App + Default>(is_lost: fn(&Message) -> bool, wire_version: Option<u8>) -> RaftNode<A> {
+async fn join_with_losses<A: App + Default>(is_lost: fn(&Message) -> bool) -> RaftNode<A> {
     fn builder<A: App + Default>(id: u64, network: &Network, traffic: &Arc<Mutex<Traffic>>) -> Builder<A> {
         let network = network.clone();
         let traffic = Arc::clone(traffic);
@@ -317,7 +317,7 @@ async fn join_with_losses<A: App + Default>(is_lost: fn(&Message) -> bool, wire_
     }
 
     let network = Network::new();
-    let traffic = Arc::new(Mutex::new(Traffic { drops: Some(is_lost), wire_version, ..Traffic::default() }));
+    let traffic = Arc::new(Mutex::new(Traffic { drops: Some(is_lost), ..Traffic::default() }));
     let first = builder::<Program<Old, Old>>(1, &network, &traffic).members("1=a:1").start().await.unwrap();
     first.append_entry(Old::Remove).await.unwrap();
     first.snapshot().await.unwrap();
@@ -335,23 +335,23 @@ async fn join_with_losses<A: App + Default>(is_lost: fn(&Message) -> bool, wire_
 #[tokio::test(start_paused = true)]
 async fn a_new_member_waits_for_the_lost_types_of_its_group() {
     let is_lost = |message: &Message| matches!(message, Message::Types(_));
-    let edited = join_with_losses::<Program<Inserted, Old>>(is_lost, None).await;
+    let edited = join_with_losses::<Program<Inserted, Old>>(is_lost).await;
     assert_error(&soon(edited.stopped()).await, ErrorKind::Unsupported, MOVED);
-    let same = join_with_losses::<Program<Old, Old>>(is_lost, None).await;
+    let same = join_with_losses::<Program<Old, Old>>(is_lost).await;
     assert_eq!(same.read_stale(|program| program.0).await.unwrap(), 1);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_member_waits_for_the_lost_description_of_a_snapshot() {
     let is_lost = |message: &Message| matches!(message, Message::SnapshotTypes(_));
-    let edited = join_with_losses::<Program<Old, Inserted>>(is_lost, None).await;
+    let edited = join_with_losses::<Program<Old, Inserted>>(is_lost).await;
     assert_error(&soon(edited.stopped()).await, ErrorKind::Failed, MOVED);
-    let same = join_with_losses::<Program<Old, Old>>(is_lost, None).await;
+    let same = join_with_losses::<Program<Old, Old>>(is_lost).await;
     assert_eq!(same.read_stale(|program| program.0).await.unwrap(), 1);
 }
 
 /// The lines with `event` that `work` logs.
-async fn logged(event: &str, work: impl Future<Output = ()>) -> Vec<String> {
+pub(super) async fn logged(event: &str, work: impl Future<Output = ()>) -> Vec<String> {
     // With a single subscriber, `tracing` lets another test's thread disable the event for all threads.
     let _second = Dispatch::new(tracing_subscriber::registry());
     let log = NamedTempFile::new().unwrap();
@@ -362,18 +362,13 @@ async fn logged(event: &str, work: impl Future<Output = ()>) -> Vec<String> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_release_without_descriptions_is_not_awaited_but_logged() {
+async fn types_that_arrive_late_are_not_logged_as_unchecked() {
     let is_lost = |message: &Message| matches!(message, Message::Types(_) | Message::SnapshotTypes(_));
-    let join = |is_lost, wire_version| async move {
-        let node = join_with_losses::<Program<Old, Old>>(is_lost, wire_version).await;
+    let join = async {
+        let node = join_with_losses::<Program<Old, Old>>(is_lost).await;
         assert_eq!(node.read_stale(|program| program.0).await.unwrap(), 1);
     };
-    let lines = logged("types_not_compared", join(is_lost, Some(3))).await;
-    assert!(
-        matches!(&lines[..], [one, two] if one.contains("commands") && two.contains("snapshot items")),
-        "{lines:?}"
-    );
-    assert_eq!(logged("types_not_compared", join(is_lost, None)).await, [""; 0]);
+    assert_eq!(logged("types_not_compared", join).await, [""; 0]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -450,14 +445,13 @@ async fn a_skipped_variant_changes_no_command_and_no_stored_reply() {
 #[cfg(seeded_bugs)]
 #[test]
 fn each_injected_bug_of_the_type_check_is_caught() {
-    let bugs: [(&str, fn()); 10] = [
+    let bugs: [(&str, fn()); 9] = [
         ("StoredTypesUnchecked", an_inserted_variant_is_refused_and_the_old_program_still_starts),
         ("RemovedVariantForgotten", a_rollback_starts_but_frees_no_position),
         ("ReceivedItemsUnchecked", a_new_member_refuses_other_commands_and_other_items),
         ("ReplacedItemUnchecked", an_edited_item_after_raw_bytes_is_refused),
         ("LostTypesNotAwaited", a_new_member_waits_for_the_lost_types_of_its_group),
         ("LostDescriptionNotAwaited", a_member_waits_for_the_lost_description_of_a_snapshot),
-        ("EarlierReleaseAwaited", a_release_without_descriptions_is_not_awaited_but_logged),
         ("UntracedPartsNotLogged", the_parts_that_cannot_be_traced_are_logged_once),
         ("DisabledCheckTraces", without_the_check_no_type_is_traced_or_compared),
         ("StoredReplyChangesVariant", a_skipped_variant_changes_no_command_and_no_stored_reply),

@@ -176,25 +176,6 @@ async fn a_change_survives_a_restart_of_all_members_in_the_joint_configuration()
     group.check().await;
 }
 
-#[tokio::test(start_paused = true)]
-async fn a_leader_of_an_earlier_release_is_sent_no_new_request_and_still_promotes() {
-    let group = Group::planned(3);
-    group.traffic.lock().wire_version = Some(2);
-    group.traffic.lock().drops = Some(|message| {
-        assert!(!matches!(message, Message::SetVoters { .. }));
-        false
-    });
-    let group = group.started().await;
-    let [leader, follower, other] = group.roles();
-    assert_error(&group[follower].demote_member(NodeId(other)).await.unwrap_err(), ErrorKind::Unsupported, "upgrade");
-    assert_error(&set_voters(&group, follower, &[leader]).await.unwrap_err(), ErrorKind::Unsupported, "upgrade");
-    // To the leader, its followers are the ones of an earlier release.
-    group[leader].demote_member(NodeId(other)).await.unwrap();
-    assert_voters(&group, &[leader, follower]).await;
-    group[follower].add_member(NodeId(other), format!("host:{other}")).await.unwrap();
-    assert_voters(&group, &[1, 2, 3]).await;
-}
-
 #[cfg(seeded_bugs)]
 #[test]
 fn each_mistake_that_undoes_a_concurrent_change_is_noticed() {

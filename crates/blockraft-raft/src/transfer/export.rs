@@ -111,8 +111,7 @@ impl<A: App> Export<A> {
             counted.bytes.fetch_add(bytes as u64, Ordering::Relaxed);
             !cancelled.is_closed() && !counted.is_outrun.load(Ordering::Relaxed)
         };
-        // An earlier release would promote the receiver before it has the blocks.
-        let is_list = self.accepts_list && !self.running.has_earlier_release();
+        let is_list = self.accepts_list;
         let schema = Arc::clone(&self.schema);
         let write = move |files: &dyn Files| {
             let list =

@@ -14,7 +14,6 @@ use tracing::warn;
 
 use crate::app::App;
 use crate::applied::Applied;
-use crate::completeness::BLOCKS_SINCE;
 use crate::message::{Fetch, Message};
 use crate::running::Running;
 use crate::schema::Schema;
@@ -83,7 +82,7 @@ impl<A: App> Import<A> {
         let (applied, checksum) = self.holding_log(source, fetch, with_files(&self.files, verify)).await?;
         // The description accompanies the first chunk, but on the control lane, which may lose it.
         let mut requests = 0;
-        while self.schema.awaits_description(checksum, self.running.transport.wire_version(source)) {
+        while self.schema.awaits_description(checksum) {
             if requests == DESCRIPTION_REQUESTS_MAX {
                 return Err(io::Error::other("the description of the snapshot's types hasn't arrived"));
             }
@@ -137,8 +136,7 @@ impl<A: App> Import<A> {
 
     fn request(&self, source: NodeId, fetch: Fetch) {
         let Running { transport, accepts_lists, .. } = self.running.as_ref();
-        let is_list = *accepts_lists && BLOCKS_SINCE <= transport.wire_version(source);
-        let message = if is_list { Message::FetchList(fetch) } else { Message::Fetch(fetch) };
+        let message = if *accepts_lists { Message::FetchList(fetch) } else { Message::Fetch(fetch) };
         message.send(source, transport.as_ref());
     }
 

@@ -99,7 +99,7 @@ impl Server {
         server.process.set_delays(move |_| Duration::from_millis(delays.below(4)));
 
         let socket = Arc::new(Socket::new(Arc::clone(links), peer));
-        let transport = Guarded::new(Arc::clone(&socket) as _, Arc::clone(&server.policy) as _, *WIRE_VERSIONS.end());
+        let transport = Guarded::new(Arc::clone(&socket) as _, Arc::clone(&server.policy) as _, WIRE_VERSIONS);
         for (other, _) in config.genesis.members().filter(|(other, _)| *other != peer.node) {
             transport.set_peer(other, format!("node-{other}:1").parse().ok());
         }
