@@ -82,7 +82,7 @@ impl Cluster {
     /// # Panics
     /// If no leader is elected in time.
     pub async fn start_apart(size: u64, one_way: Duration, tune: fn(&mut NodeConfig)) -> Self {
-        Self::start_with(size, Delays { one_way, ..Delays::default() }, tune, Versions::default()).await
+        Self::start_with(size, Delays { one_way, ..Delays::default() }, tune).await
     }
 
     /// Like [`start_tuned`](Self::start_tuned), with members that receive control frames at `mbit` Mbit/s.
@@ -91,26 +91,11 @@ impl Cluster {
     /// If no leader is elected in time.
     pub async fn start_slow(size: u64, mbit: u32, tune: fn(&mut NodeConfig)) -> Self {
         let delays = Delays { per_byte: Duration::from_micros(8) / mbit, ..Delays::default() };
-        Self::start_with(size, delays, tune, Versions::default()).await
+        Self::start_with(size, delays, tune).await
     }
 
-    /// Three members, of which the leader takes one follower for a release with this wire version from the start.
-    /// Returns the leader, that follower and the other one.
-    ///
-    /// # Panics
-    /// If no leader is elected in time.
-    pub async fn start_mixed(version: u16) -> (Self, [NodeId; 3]) {
-        let (versions, ids) = (Versions::default(), [1, 2, 3].map(NodeId));
-        let pairs = || ids.into_iter().flat_map(|node| ids.map(|peer| (node, peer)));
-        pairs().for_each(|(node, peer)| versions.set(node, peer, Some(version)));
-        let cluster = Self::start_with(3, Delays::default(), calm, versions).await;
-        let (leader, old) = (cluster.leader().await, cluster.follower().await);
-        let new = cluster.ids().find(|id| ![leader, old].contains(id)).expect("there are three");
-        pairs().filter(|pair| *pair != (leader, old)).for_each(|(node, peer)| cluster.versions.set(node, peer, None));
-        (cluster, [leader, old, new])
-    }
-
-    async fn start_with(size: u64, delays: Delays, tune: fn(&mut NodeConfig), versions: Versions) -> Self {
+    async fn start_with(size: u64, delays: Delays, tune: fn(&mut NodeConfig)) -> Self {
+        let versions = Versions::default();
         let genesis = Membership::of_voters((1..=size).map(|id| (NodeId(id), incarnation(NodeId(id)))));
         let members = (1..=size).map(|id| Member::formatted(NodeId(id), Origin::Founder)).collect();
         let network = Network::new();

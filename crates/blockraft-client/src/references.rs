@@ -18,19 +18,6 @@ pub struct ReferencePage {
 }
 
 impl Client {
-    /// Succeeds once the cluster version allows named denylists, and denylists that are stored as files.
-    ///
-    /// # Errors
-    ///
-    /// [`GraphError`].
-    #[doc(hidden)]
-    pub async fn require_denylists_version(&self) -> Result<(), GraphError> {
-        match self.ask_graph(GraphOperation::RequireDenylistsVersion).await? {
-            Answered { answer: GraphAnswer::ReferenceChanged, .. } => Ok(()),
-            Answered { node, .. } => Err(GraphError::Unexpected { node }),
-        }
-    }
-
     /// The reference with this name, if any.
     ///
     /// # Errors

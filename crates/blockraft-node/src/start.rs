@@ -57,7 +57,7 @@ use crate::pins::linking::LINK_READS_MAX;
 use crate::plane::deferred_stores::DeferredStores;
 use crate::plane::effect_queue::EffectReceiver;
 use crate::plane::effects::Plane;
-use crate::plane::exchange_frame::{ASKER_STATE_SINCE, PARTS_SINCE, WIRE_VERSIONS};
+use crate::plane::exchange_frame::WIRE_VERSIONS;
 use crate::plane::group_gate::{GroupGate, Inputs};
 use crate::plane::log_holds::LogHolds;
 use crate::plane::log_repair::LogRepair;
@@ -142,7 +142,7 @@ async fn start_with(
 ) -> Result<Node, StartError> {
     check_identity(&config)?;
     let Parts { mut log, transport, blocks, table } = parts;
-    let transport = Guarded::versions_only(transport, *WIRE_VERSIONS.end());
+    let transport = Guarded::versions_only(transport, WIRE_VERSIONS);
     let exchange = exchange_config(&config);
     let stall_time = config.driver.tick.saturating_mul(u32::try_from(exchange.stall_ticks).unwrap_or(u32::MAX));
     let mut assembly = assemble(&config, exchange, log.as_mut(), blocks.as_ref(), table, sessions).await?;
@@ -223,7 +223,6 @@ fn guard_against_rollback(
     let Identity { node, incarnation, boot, .. } = identity;
     set_addresses(node, in_force, transport.as_ref(), &BTreeSet::new());
     RollbackGuard::new(Peer { node, incarnation, boot }, group, Arc::clone(transport), &assembly.log, in_force, marks)
-        .with_parts_since(PARTS_SINCE)
 }
 
 /// Parts used by most tasks.
@@ -429,7 +428,7 @@ impl Wiring {
 
     fn proposer(&self, driver: &NodeDriver, rows: &Arc<Rows>) -> Arc<Proposer> {
         let (driver, guard) = (driver.clone(), Arc::clone(&self.rollback_guard));
-        let requests = Requests::new(driver, guard, self.limits.request_timeout, ASKER_STATE_SINCE);
+        let requests = Requests::new(driver, guard, self.limits.request_timeout);
         Arc::new(Proposer::new(requests, Arc::clone(&self.decoded), Arc::downgrade(rows)))
     }
 
