@@ -16,7 +16,7 @@ use tracing::trace;
 
 use crate::answer::Answer;
 use crate::read::read_error::ReadError;
-use crate::read::reader::{Reader, SyncFuture, pace_repairs};
+use crate::read::reader::{Reader, pace_repairs};
 
 /// Blocks with known rows, whose bytes are still to be read.
 ///
@@ -188,7 +188,7 @@ fn follow<'a>(
     reader: &'a Reader,
     names: &'a [Multihash],
     (course, mut step): (&'a mut BatchCourse, Step),
-) -> SyncFuture<'a, Result<(), ReadError>> {
+) -> BoxFuture<'a, Result<(), ReadError>> {
     Box::pin(async move {
         let deadline = reader.deadline();
         loop {

@@ -3,7 +3,6 @@
 //! The catalog is as up to date as the caller asked. A copy that is damaged or still on its way is repaired from a
 //! peer.
 
-use core::pin::Pin;
 use core::time::Duration;
 use std::sync::Arc;
 
@@ -77,7 +76,6 @@ pub(crate) struct Reader {
 }
 
 /// A boxed future that keeps the futures of the public calls above it `Sync`, as they were released.
-pub(super) type SyncFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + Sync + 'a>>;
 
 type Scan = Box<dyn FnOnce(&CatalogReader<Arc<dyn Table>>) + Send>;
 
@@ -238,7 +236,7 @@ impl Reader {
         root: Vertex,
         missing_max: usize,
         consistency: Consistency,
-    ) -> SyncFuture<'_, Result<Answer<Completeness>, ReadError>> {
+    ) -> BoxFuture<'_, Result<Answer<Completeness>, ReadError>> {
         Box::pin(async move {
             let deadline = self.deadline();
             self.come_up_to(consistency, deadline).await?;
@@ -440,7 +438,7 @@ impl Reader {
     }
 
     /// Takes a read index after the start of this call, and waits until the index is applied here.
-    pub(crate) fn apply_read_index(&self, deadline: Instant) -> SyncFuture<'_, Result<(), ReadError>> {
+    pub(crate) fn apply_read_index(&self, deadline: Instant) -> BoxFuture<'_, Result<(), ReadError>> {
         Box::pin(async move {
             loop {
                 let (asked, begun) = (self.now(), Instant::now());
@@ -471,7 +469,7 @@ impl Reader {
         })
     }
 
-    pub(crate) fn apply_through(&self, index: LogIndex, deadline: Instant) -> SyncFuture<'_, Result<(), ReadError>> {
+    pub(crate) fn apply_through(&self, index: LogIndex, deadline: Instant) -> BoxFuture<'_, Result<(), ReadError>> {
         Box::pin(async move {
             match self.disk_stall.wait(deadline, runtime::ordered(self.driver.wait_applied(index))).await? {
                 Some(Ok(_)) => Ok(()),
@@ -495,7 +493,7 @@ impl Reader {
         result.try_recv().map_err(|_| ReadError::Stopping)?.map_err(storage)
     }
 
-    fn scan_permit(&self, deadline: Instant) -> SyncFuture<'_, Result<OwnedSemaphorePermit, ReadError>> {
+    fn scan_permit(&self, deadline: Instant) -> BoxFuture<'_, Result<OwnedSemaphorePermit, ReadError>> {
         Box::pin(async move {
             let place = self.disk_stall.wait(deadline, Arc::clone(&self.scans).acquire_owned()).await?;
             place.ok_or_else(|| self.not_confirmed("this node reads too many lists"))?.map_err(|_| ReadError::Stopping)
