@@ -20,11 +20,17 @@ use crate::trio::{Trio, free_addresses};
 
 #[test]
 fn the_cluster_of_da2c7b6_keeps_its_state_and_takes_new_pins() {
-    let mut trio = unpack();
+    let mut trio = Trio::start_two_in(unpack());
     let stored = fs::read_to_string(trio.folder().join("state.txt")).unwrap();
-    for node in 1..=3 {
+    for node in 1..=2 {
         assert_eq!(state(&trio, node), stored, "node {node}");
     }
+    trio.done(&["owner", "set", "quorum", "--node", "1"]);
+    trio.serve(3);
+    trio.done(&["status", "--wait", "60"]);
+    assert_eq!(state(&trio, 3), stored);
+    assert_eq!(trio.done(&["owner", "ls", "--node", "3"])[0]["name"], "quorum");
+
     let http = trio.http(1);
     for root in [PHOTOS, PLAIN, SITE] {
         assert_eq!(pinned_spellings(&http, root), [true; 2], "{root}");
@@ -61,8 +67,8 @@ fn the_cluster_of_da2c7b6_keeps_its_state_and_takes_new_pins() {
     trio.done(&["scrub", "--holds"]);
 }
 
-/// Starts the cluster of the archive on free ports.
-fn unpack() -> Trio {
+/// Unpacks the cluster, and gives it free ports.
+fn unpack() -> TempDir {
     let folder = unpacked("da2c7b6");
     let data = folder.path().join("blockraft-data");
     fs::rename(folder.path().join("three"), &data).unwrap();
@@ -74,7 +80,7 @@ fn unpack() -> Trio {
         }
         fs::write(data.join(file), table.to_string()).unwrap();
     }
-    Trio::start_in(folder)
+    folder
 }
 
 /// A folder with the archive of a released commit.

@@ -8,10 +8,13 @@
 //! folder as their bucket.
 
 mod denylists_and_keys;
+mod members;
 mod release_0_3;
 mod release_0_4;
 mod release_0_5;
 mod release_0_6;
+mod release_0_7;
+mod replicated_records;
 mod sample;
 
 use std::fs;
@@ -24,7 +27,7 @@ use blockraft_catalog::PinQuery;
 use blockraft_node::{BucketOpener, Consistency};
 use blockraft_objects_s3::{S3Settings, Target};
 use blockraft_server::objects::{ObjectError, ObjectStore};
-use blockraft_server::{ClusterPlan, ClusterSecret, Server, ServerBuilder};
+use blockraft_server::{Server, ServerBuilder};
 use blockraft_swarm::Libp2p;
 use blockraft_transport::Network;
 use futures::future::try_join_all;
@@ -40,12 +43,11 @@ use crate::trio::free_addresses;
 #[test]
 fn the_volumes_of_4f7a993_keep_their_state_token_keys_and_bucket() {
     let archive = Archive::unpack("4f7a993");
-    let servers = archive.start_members();
-    for server in &servers {
+    let servers = archive.open_two_then_the_third(|server| {
         assert_eq!(archive.state(server, "client"), archive.text("state.txt"), "node {}", server.id());
         archive.assert_token_lists_its_order(server);
         archive.assert_index_has_the_pins(server, "client");
-    }
+    });
     assert_eq!(archive.run("key ls --client client").text(), archive.text("keys.txt"));
 
     archive.put_and_back_up(&servers[0]);
@@ -79,25 +81,6 @@ struct Archive {
 impl Archive {
     fn unpack(commit: &str) -> Self {
         Self { runtime: Runtime::new().unwrap(), network: Network::new(), folder: unpacked(commit) }
-    }
-
-    /// Starts the members on free ports, with `client` as the folder of their client.
-    fn start_members(&self) -> Vec<Server> {
-        let addresses = free_addresses(3);
-        let [first, second, third] = &addresses[..] else { unreachable!("three ports are free") };
-        fs::rename(self.path("m1/client"), self.path("client")).unwrap();
-        self.run(&format!("members relocate --client client 1={first} 2={second} 3={third}"));
-        let start = |name| {
-            let secret = ClusterSecret::read(self.path("cluster.secret")).unwrap();
-            let plan = ClusterPlan::new(name, &format!("m1={first},m2={second},m3={third}"), secret).unwrap();
-            self.start_with_swarm(self.builder(name).member_of(plan))
-        };
-        let servers = ["m1", "m2", "m3"].map(start);
-        // Until then, a client would learn the stored addresses from the members, and dial them.
-        let has_moved =
-            |server: &Server| server.node().memberships().borrow().membership.addresses.values().eq(&addresses);
-        wait_until("the move", PATIENCE, || servers.iter().all(has_moved));
-        servers.into()
     }
 
     fn start_with_swarm(&self, builder: ServerBuilder) -> Server {

@@ -64,6 +64,15 @@ impl Trio {
         trio
     }
 
+    /// Starts nodes 1 and 2 in `blockraft-data` of a directory, and waits until they have upgraded the cluster.
+    pub(crate) fn start_two_in(folder: TempDir) -> Self {
+        let mut trio = Self { fixture: Fixture::new(folder) };
+        (1..=2).for_each(|node| trio.serve(node));
+        (1..=2).for_each(|node| drop(trio.line_with(node, " serving node=")));
+        trio.wait_until("the upgrade", |trio| (1..=2).any(|node| trio.traces(node).contains("all_members_upgraded")));
+        trio
+    }
+
     /// Starts a node with an existing data directory.
     pub(crate) fn serve(&mut self, node: u64) {
         self.serve_with(node, node, &[]);

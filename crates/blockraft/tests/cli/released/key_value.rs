@@ -28,12 +28,16 @@ async fn the_raft_nodes_of_5d76c4c_keep_their_values_and_accept_new_ones() {
                 .transport(network.clone())
                 .start()
         };
-        let nodes = try_join_all([1, 2, 3].map(start)).await.unwrap();
-        for (node, key) in nodes.iter().zip(["k0", "k99", "new"]) {
+        let mut assert_values_and_set = async |node: &RaftNode<Store>, key: &str| {
             assert_eq!(node.read(|store| store.0.clone()).await.unwrap(), expected);
             let previous = node.append_entry((key.to_owned(), value.to_owned())).await.unwrap();
             assert_eq!(previous, expected.insert(key.to_owned(), value.to_owned()));
-        }
+        };
+        let mut nodes = try_join_all([1, 2].map(start)).await.unwrap();
+        assert_values_and_set(&nodes[0], "k0").await;
+        assert_values_and_set(&nodes[1], "k99").await;
+        nodes.push(start(3).await.unwrap());
+        assert_values_and_set(&nodes[2], "new").await;
         join_all(nodes.iter().map(RaftNode::shutdown)).await;
     }
 }

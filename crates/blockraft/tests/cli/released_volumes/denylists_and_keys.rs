@@ -11,11 +11,15 @@ use blockraft_server::Server;
 use crate::released_volumes::Archive;
 use crate::released_volumes::sample::{SITE_PAGE, Sample, gateway};
 
-pub(super) fn assert_members_keep_their_keys(archive: &Archive, servers: &[Server]) {
-    for server in servers {
+/// Checks the state and the keys of two members, and then of the third. Returns all three.
+pub(super) fn open_members_with_keys(sample: &Sample, archive: &Archive) -> Vec<Server> {
+    let servers = archive.open_two_then_the_third(|server| {
+        sample.assert_final_state(archive, server, "client");
         assert_name_leads_to_the_site(archive, server);
-    }
+    });
+    // This command asks every member.
     assert_eq!(archive.run("key ls --client client").text(), archive.text("keys.txt"));
+    servers
 }
 
 /// Checks the state and the keys of a node that is restored from the newest encrypted backup, and returns the node.

@@ -12,10 +12,7 @@ use crate::released_volumes::{Archive, SOURCES};
 #[test]
 fn the_volumes_of_5d76c4c_keep_their_state_and_bucket() {
     let archive = Archive::unpack(COMMIT);
-    let servers = archive.start_members();
-    for server in &servers {
-        assert_final_state(&archive, server, "client");
-    }
+    let servers = archive.open_two_then_the_third(|server| assert_final_state(&archive, server, "client"));
     archive.put_and_back_up(&servers[0]);
     archive.run("scrub --holds --client client");
     archive.stop(servers);

@@ -6,7 +6,8 @@ use crate::released_volumes::sample::Sample;
 #[test]
 fn the_volumes_of_6716dd11_keep_their_state_and_bucket() {
     let archive = Archive::unpack(SAMPLE.commit);
-    SAMPLE.assert_members_keep_their_state(&archive, archive.start_members());
+    let servers = archive.open_two_then_the_third(|server| SAMPLE.assert_final_state(&archive, server, "client"));
+    SAMPLE.assert_members_accept_changes(&archive, servers);
 }
 
 #[test]

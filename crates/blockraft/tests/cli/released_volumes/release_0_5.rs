@@ -1,17 +1,13 @@
 //! The volumes, backups, checkpoints and restore points that release 0.5.0 stored in `tests/released/2b6153d4.tar.xz`.
 
 use crate::released_volumes::Archive;
-use crate::released_volumes::denylists_and_keys::{
-    assert_denylists, assert_members_keep_their_keys, restore_encrypted_backup,
-};
+use crate::released_volumes::denylists_and_keys::{assert_denylists, open_members_with_keys, restore_encrypted_backup};
 use crate::released_volumes::sample::Sample;
 
 #[test]
 fn the_volumes_of_2b6153d4_keep_their_state_denylists_keys_and_bucket() {
     let archive = Archive::unpack(SAMPLE.commit);
-    let servers = archive.start_members();
-    assert_members_keep_their_keys(&archive, &servers);
-    SAMPLE.assert_members_keep_their_state(&archive, servers);
+    SAMPLE.assert_members_accept_changes(&archive, open_members_with_keys(&SAMPLE, &archive));
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! The checks that the archives of releases 0.4.0 to 0.6.0 share.
+//! The checks that the archives of releases 0.4.0 to 0.7.0 share.
 //!
 //! Each cluster has two owners with pins of one root, a pin that was changed in place, an unpinned upload, paused expiry,
 //! a site, MFS and a denylist. `state.txt`, `owners.json` and `pins.json` hold its responses from before all members
@@ -29,11 +29,8 @@ pub(super) struct Sample {
 }
 
 impl Sample {
-    /// Checks the members of the archive, and then changes their state and backs it up.
-    pub(super) fn assert_members_keep_their_state(&self, archive: &Archive, servers: Vec<Server>) {
-        for server in &servers {
-            self.assert_final_state(archive, server, "client");
-        }
+    /// Changes the state of the archive's members, backs it up, and stops them.
+    pub(super) fn assert_members_accept_changes(&self, archive: &Archive, servers: Vec<Server>) {
         archive.put_and_back_up(&servers[0]);
         assert_gc_frees_the_quota(archive, "client", GARBAGE_BLOCKS + 1);
         archive.run("scrub --holds --client client");
