@@ -1,1 +1,2 @@
-//! Enables the features that make all commands share one build. The tests of this package open the data of earlier releases.
+//! Enables the features that make all commands share one build. The tests of this package check the programs and the
+//! data of earlier releases.

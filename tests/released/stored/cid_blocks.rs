@@ -2,4 +2,4 @@
 
 mod release_0_5;
 mod release_0_6;
-mod sample;
+pub(super) mod sample;

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use blockraft_blocks::{Block, Cid};
-use blockraft_client::{AuditScope, Client, ClientConfig, Consistency, InspectError, Others, PutOutcome};
+use blockraft_client::{AuditScope, Client, ClientConfig, Consistency, Others, OwnerUpdate, PutOutcome};
 use blockraft_types::NodeId;
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
@@ -44,9 +44,16 @@ impl Cluster {
         cluster
     }
 
-    /// Starts all nodes.
+    /// Starts all nodes that aren't running.
     pub(crate) fn start(&mut self) {
-        self.running = self.data_dirs().iter().map(|data_dir| process::start(data_dir, self.test)).collect();
+        self.start_first(self.data_dirs().len());
+    }
+
+    /// Starts those of the first `count` nodes that aren't running.
+    pub(crate) fn start_first(&mut self, count: usize) {
+        for data_dir in &self.data_dirs()[self.running.len()..count] {
+            self.running.push(process::start(data_dir, self.test));
+        }
     }
 
     /// Stops all nodes as an operator does, one after the other.
@@ -90,6 +97,20 @@ impl Cluster {
         assert_eq!(self.runtime.block_on(client.put(block.clone())).unwrap(), PutOutcome::Created);
     }
 
+    /// Creates an owner through the first node, which needs the current cluster version.
+    pub(crate) fn create_owner(&self, name: &str) {
+        let client = self.clients().remove(0);
+        self.runtime.block_on(client.set_owner(name, OwnerUpdate::default())).unwrap();
+    }
+
+    /// Expects exactly this owner at each node.
+    pub(crate) fn expect_owner(&self, name: &str) {
+        for client in self.clients() {
+            let owners = self.runtime.block_on(client.owners(None)).unwrap();
+            assert_eq!(Vec::from_iter(owners.into_iter().map(|owner| owner.name)), [name]);
+        }
+    }
+
     /// Expects a block at each node.
     pub(crate) fn expect(&self, block: &Block) {
         for client in self.clients() {
@@ -103,10 +124,7 @@ impl Cluster {
         let (client, node) = (self.clients().remove(0), NodeId(1));
         let compared = async {
             let mut looks = interval(Duration::from_millis(50));
-            // The nodes learn each other's release as they connect.
-            while matches!(client.begin_catalog_audit(node, AuditScope::Holds).await, Err(InspectError::OldRelease)) {
-                looks.tick().await;
-            }
+            client.begin_catalog_audit(node, AuditScope::Holds).await.unwrap();
             loop {
                 let audit = client.catalog_audit_of(node).await.unwrap();
                 if audit.uncompared() == 0 {
@@ -157,7 +175,7 @@ impl Cluster {
         text.lines().map(|line| line.parse().unwrap()).collect()
     }
 
-    /// For each node, a client that asks no other node. On return the cluster answers.
+    /// For each running node, a client that asks no other node. On return the cluster answers.
     fn clients(&self) -> Vec<Client> {
         let config = ClientConfig::load(&self.folder().join("client")).unwrap();
         let known = self.cids("cids.txt").remove(0);
@@ -172,7 +190,7 @@ impl Cluster {
             config.options.request_time_max = ANSWER_TIME_MAX;
             Client::connect(config).await.unwrap()
         };
-        let members = config.members.clone().into_iter();
+        let members = config.members.iter().take(self.running.len()).cloned();
         members.map(|member| self.runtime.block_on(connect(member))).collect()
     }
 

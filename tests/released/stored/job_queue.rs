@@ -1,12 +1,13 @@
-//! The data directories and backups that the example `job-queue` of releases 0.4.0 to 0.6.0 left when it was killed.
+//! The data directories and backups that the example `job-queue` of releases 0.4.0 to 0.7.0 left when it was killed.
 //!
 //! Job N has the payload `job N` and the request id `kN`, for N from 1 to 100. The databases hold about half of the
-//! jobs, and the redb logs hold the rest.
+//! jobs, and the logs hold the rest. Those are redb logs up to 0.6.0, which the example migrates to `FileLog`s.
 
 use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
+use blockraft_log_file::FileLog;
 use blockraft_log_redb::RedbLog;
 use blockraft_raft::{Builder, Deduplicated, Network, NodeId, RaftConfig, Request, RequestError};
 use futures::future::{join_all, try_join_all};
@@ -31,6 +32,11 @@ async fn the_job_queue_of_eb1c6fc1_keeps_its_jobs_and_request_ids() {
 }
 
 #[tokio::test]
+async fn the_job_queue_of_fb72db49_keeps_its_jobs_and_request_ids() {
+    assert_members_keep_their_jobs(&RELEASE_0_7).await;
+}
+
+#[tokio::test]
 async fn the_job_queue_backup_of_6716dd11_restores_its_jobs_and_request_ids() {
     assert_backup_restores_the_jobs(&RELEASE_0_4).await;
 }
@@ -43,6 +49,11 @@ async fn the_job_queue_backup_of_2b6153d4_restores_its_jobs_and_request_ids() {
 #[tokio::test]
 async fn the_job_queue_backup_of_eb1c6fc1_restores_its_jobs_and_request_ids() {
     assert_backup_restores_the_jobs(&RELEASE_0_6).await;
+}
+
+#[tokio::test]
+async fn the_job_queue_backup_of_fb72db49_restores_its_jobs_and_request_ids() {
+    assert_backup_restores_the_jobs(&RELEASE_0_7).await;
 }
 
 pub(super) struct Sample {
@@ -61,11 +72,12 @@ async fn assert_members_keep_their_jobs(sample: &Sample) {
             let data = archive.path().join(format!("job-queue/data-{id}"));
             builder(id, &data, &network).members(sample.members).start()
         };
-        let nodes = try_join_all([1, 2, 3].map(start)).await.unwrap();
-        for node in &nodes {
-            assert_jobs_and_submit_one(node, jobs).await;
-            jobs += 1;
-        }
+        let mut nodes = try_join_all([1, 2].map(start)).await.unwrap();
+        assert_jobs_and_submit_one(&nodes[0], jobs).await;
+        assert_jobs_and_submit_one(&nodes[1], jobs + 1).await;
+        nodes.push(start(3).await.unwrap());
+        assert_jobs_and_submit_one(&nodes[2], jobs + 2).await;
+        jobs += 3;
         let comparison = nodes[0].compare_replicas().await.unwrap();
         assert!(comparison.all_equal() && comparison.members.len() == 3, "{comparison:?}");
         join_all(nodes.iter().map(Node::shutdown)).await;
@@ -89,7 +101,7 @@ fn builder(id: u64, data: &Path, network: &Network) -> Builder<Deduplicated<Queu
     config.request_timeout = Duration::from_secs(60);
     Node::builder(NodeId(id), Deduplicated::new(queue))
         .config(config)
-        .on_disk(data.join("raft"), RedbLog::opener())
+        .on_disk(data.join("raft"), FileLog::migrating_from(RedbLog::opener()))
         .transport(network.clone())
 }
 
@@ -125,6 +137,12 @@ const RELEASE_0_5: Sample = Sample {
 pub(super) const RELEASE_0_6: Sample = Sample {
     commit: "eb1c6fc1",
     backup: "job-queue/data-1/backups/1799084197007.backup",
+    members: "1=127.0.0.1:20061,2=127.0.0.1:20062,3=127.0.0.1:20063",
+};
+
+pub(super) const RELEASE_0_7: Sample = Sample {
+    commit: "fb72db49",
+    backup: "job-queue/data-1/backups/1799416898930.backup",
     members: "1=127.0.0.1:20061,2=127.0.0.1:20062,3=127.0.0.1:20063",
 };
 

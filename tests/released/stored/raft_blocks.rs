@@ -9,9 +9,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use blockraft_blocks::fault::{Faults, FaultyStore};
+use blockraft_blocks::{Block, BlockStore, HashCode, MemoryStore};
 use blockraft_log_redb::RedbLog;
 use blockraft_raft::{App, Builder, Network, NodeId, RaftConfig, RaftNode};
-use blockraft_raft_blocks::{Block, BlockStore, Blocks, Command, HashCode, MemoryStore};
+use blockraft_raft_blocks::{Blocks, Command};
 use futures::future::{join_all, try_join_all};
 
 use crate::stored::archive::unpacked;
@@ -20,9 +21,14 @@ use crate::stored::archive::unpacked;
 async fn the_blocks_of_6716dd11_refill_empty_stores_at_each_start() {
     let (archive, mut expected) = (unpacked(ARCHIVE), released_blocks());
     for number in [30, 31] {
-        let nodes = start(archive.path(), [(); 3].map(|()| Blocks::new(MemoryStore::new()))).await;
+        let network = Network::new();
+        let start =
+            |id| builder(id, Blocks::new(MemoryStore::new()), archive.path(), &network).members(MEMBERS).start();
+        let mut nodes = try_join_all([1, 2].map(start)).await.unwrap();
+        assert_blocks(&nodes, &expected).await;
         assert!(nodes[0].append_entry(Command::Put(block(number))).await.unwrap());
         expected.push(block(number));
+        nodes.push(start(3).await.unwrap());
         assert_blocks_and_stop(&nodes, &expected).await;
     }
 }
@@ -80,8 +86,13 @@ pub(super) fn builder<A: App>(id: u64, app: A, archive: &Path, network: &Network
         .transport(network.clone())
 }
 
-/// Expects exactly these blocks in each member's state and store.
 async fn assert_blocks_and_stop(nodes: &[RaftNode<Blocks>], expected: &[Block]) {
+    assert_blocks(nodes, expected).await;
+    join_all(nodes.iter().map(RaftNode::shutdown)).await;
+}
+
+/// Expects exactly these blocks in each member's state and store.
+async fn assert_blocks(nodes: &[RaftNode<Blocks>], expected: &[Block]) {
     let mut expected = expected.to_vec();
     expected.sort_by_key(|block| *block.multihash());
     for node in nodes {
@@ -91,7 +102,6 @@ async fn assert_blocks_and_stop(nodes: &[RaftNode<Blocks>], expected: &[Block]) 
         };
         assert_eq!(node.read_blocking(read).await.unwrap(), (expected.clone(), Vec::new()));
     }
-    join_all(nodes.iter().map(RaftNode::shutdown)).await;
 }
 
 fn snapshots_with_blocks(archive: &Path) -> usize {

@@ -10,11 +10,11 @@ use std::path::Path;
 use blockraft_flatfs::Flatfs;
 use blockraft_log::LogStore;
 use blockraft_log_redb::RedbLog;
-use blockraft_raft::RaftNode;
-use blockraft_raft_blocks::{Cid, CidBlocks, CidStore};
+use blockraft_raft::{Network, RaftNode};
+use blockraft_raft_blocks::{BlockNode, Bytes, Cid, CidBlocks, CidStore, cid_of};
 use blockraft_table_redb::RedbTable;
 use blockraft_types::LogIndex;
-use futures::future::join_all;
+use futures::future::{join_all, try_join_all};
 
 use crate::stored::archive::unpacked;
 use crate::stored::cid_blocks::sample::{Sample, differences};
@@ -32,6 +32,25 @@ async fn the_cid_blocks_of_eb1c6fc1_refill_an_emptied_store_from_the_other_membe
 #[tokio::test]
 async fn the_cid_blocks_backup_of_eb1c6fc1_restores_its_blocks() {
     OnDisk::assert_backup_restores_the_blocks().await;
+}
+
+#[tokio::test]
+async fn two_members_of_eb1c6fc1_adopt_a_block_and_ignore_codecs_and_the_third_follows() {
+    let archive = unpacked(OnDisk::ARCHIVE);
+    let stores = OnDisk::open_stores(archive.path());
+    let bytes = Bytes::from("adopted by a quorum");
+    let raw = cid_of(RAW, &bytes);
+    stores[0].put_many(&[(raw, bytes.clone())]).await.unwrap();
+
+    let network = Network::new();
+    let start = |id| OnDisk::start_member(archive.path(), &network, &stores, id);
+    let mut nodes = try_join_all([1, 2].map(start)).await.unwrap();
+    assert_eq!(nodes[0].adopt([Ok(raw)]).await.unwrap().added, 1);
+    nodes[1].ignore_codecs().await.unwrap();
+
+    nodes.push(start(3).await.unwrap());
+    assert_eq!(nodes[2].get(&cid_of(DAG_CBOR, &bytes)).await.unwrap(), Some(bytes));
+    join_all(nodes.iter().map(RaftNode::shutdown)).await;
 }
 
 /// A start applies only the entries after the last flush, but a lagging member may need the earlier ones.
@@ -104,6 +123,9 @@ fn cids(archive: &Path, prefix: &str) -> Vec<Cid> {
     let text = fs::read_to_string(archive.join("expected.txt")).unwrap();
     text.lines().filter_map(|line| line.strip_prefix(prefix)).map(|cid| cid.parse().unwrap()).collect()
 }
+
+const RAW: u64 = 0x55;
+const DAG_CBOR: u64 = 0x71;
 
 /// A present block whose bytes are in no log, so that no replay restores them.
 const ONLY_IN_STORES: &str = "bafkreibn4uu4fjllq7yuohziyzt3w4ek7sncl7mtb342kqxgsaphyra5au";

@@ -7,7 +7,7 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use blockraft_raft::{Network, RaftNode};
+use blockraft_raft::{App, Error, Network, RaftNode};
 use blockraft_raft_blocks::{Bytes, Cid, CidBlocks, CidCommand, CidStore};
 use futures::future::{join_all, try_join_all};
 use tokio::time::{interval, timeout};
@@ -45,7 +45,9 @@ pub(super) trait Sample {
         let mut expected = Self::released_blocks(archive.path(), &stores[0]).await;
         let deleted = Self::deleted(archive.path());
 
-        let nodes = Self::start(archive.path(), &stores).await;
+        let network = Network::new();
+        let start = |id| Self::start_member(archive.path(), &network, &stores, id);
+        let mut nodes = try_join_all([1, 2].map(start)).await.unwrap();
         for node in &nodes {
             assert_eq!(differences(node, &expected).await, []);
         }
@@ -57,8 +59,9 @@ pub(super) trait Sample {
         let old = *expected.keys().find(has_one_cid).unwrap();
         let bytes = expected.remove(&old).unwrap();
         let new = Cid::new_v1(GIT_RAW, *old.hash());
-        assert!(nodes[1].append_entry(CidCommand::put(new, bytes.clone()).unwrap()).await.unwrap());
-        assert!(nodes[2].append_entry(CidCommand::delete(old)).await.unwrap());
+        assert!(nodes[0].append_entry(CidCommand::put(new, bytes.clone()).unwrap()).await.unwrap());
+        assert!(nodes[1].append_entry(CidCommand::delete(old)).await.unwrap());
+        nodes.push(start(3).await.unwrap());
         expected.insert(new, bytes.clone());
         // A store may keep one copy for both CIDs, so neither copy is deleted before both blocks are.
         let mut stored = expected.clone();
@@ -112,11 +115,17 @@ pub(super) trait Sample {
 
     async fn start(archive: &Path, stores: &[Self::Store]) -> Vec<Node<Self::Store>> {
         let network = Network::new();
-        let start = |(id, store)| {
-            let app = Self::app(store, &archive.join(format!("raft-{id}")));
-            builder(id, app, archive, &network).members(MEMBERS).start()
-        };
-        try_join_all((1..).zip(stores.iter().cloned()).map(start)).await.unwrap()
+        try_join_all([1, 2, 3].map(|id| Self::start_member(archive, &network, stores, id))).await.unwrap()
+    }
+
+    async fn start_member(
+        archive: &Path,
+        network: &Network,
+        stores: &[Self::Store],
+        id: usize,
+    ) -> Result<Node<Self::Store>, Error> {
+        let app = Self::app(stores[id - 1].clone(), &archive.join(format!("raft-{id}")));
+        builder(id as u64, app, archive, network).members(MEMBERS).start().await
     }
 
     /// Expects exactly these blocks in each member's state and store.
@@ -146,8 +155,19 @@ pub(super) trait Sample {
 
 /// The blocks that a member lists but shouldn't, and the expected ones that it doesn't list or can't return intact.
 pub(super) async fn differences<S: CidStore>(node: &Node<S>, expected: &BlockMap) -> Vec<Cid> {
-    let read =
-        |blocks: &CidBlocks<S>| -> (Vec<_>, Vec<_>) { blocks.list(None).map(|cid| (cid, blocks.get(&cid))).unzip() };
+    differences_in(node, |blocks| blocks, expected).await
+}
+
+/// As [`differences`], for an application that contains the blocks.
+pub(crate) async fn differences_in<A: App, S: CidStore>(
+    node: &RaftNode<A>,
+    blocks_of: fn(&A) -> &CidBlocks<S>,
+    expected: &BlockMap,
+) -> Vec<Cid> {
+    let read = |app: &A| -> (Vec<_>, Vec<_>) {
+        let blocks = blocks_of(app);
+        blocks.list(None).map(|cid| (cid, blocks.get(&cid))).unzip()
+    };
     let (listed, reads) = node.read(read).await.unwrap();
     let mut different: Vec<Cid> = expected.keys().filter(|cid| !listed.contains(cid)).copied().collect();
     for (cid, bytes) in listed.into_iter().zip(join_all(reads).await) {
@@ -175,7 +195,7 @@ async fn read_store(store: &impl CidStore, cids: Vec<Cid>) -> BlockMap {
 }
 
 type Node<S> = RaftNode<CidBlocks<S>>;
-pub(super) type BlockMap = BTreeMap<Cid, Bytes>;
+pub(crate) type BlockMap = BTreeMap<Cid, Bytes>;
 
 /// The stored addresses. The network is in memory, so no port is opened.
 const MEMBERS: &str = "1=127.0.0.1:21401,2=127.0.0.1:21402,3=127.0.0.1:21403";

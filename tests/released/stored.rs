@@ -1,4 +1,4 @@
-//! Data stored by the program of commit 868a06d, and by the `RaftNode` of 0.4.0 to 0.6.0, opened by the current code.
+//! Data stored by the program of commit 868a06d, and by the `RaftNode` of 0.4.0 to 0.7.0, opened by the current code.
 //!
 //! The certificates of the clusters expire in December 2031. By then the authority in each cluster's folder has to
 //! issue new ones.
@@ -6,6 +6,7 @@
 mod archive;
 mod cid_blocks;
 mod cluster;
+mod groups;
 mod job_queue;
 mod process;
 mod raft_blocks;
@@ -38,10 +39,16 @@ fn three_nodes_that_were_killed_keep_their_blocks() {
         return;
     }
     let mut cluster = Cluster::unpack("three", "three_nodes_that_were_killed_keep_their_blocks");
-    cluster.start();
+    cluster.start_first(2);
     assert_eq!(cluster.faults(), [""; 0]);
     let new = Block::hash(HashCode::Sha2_256, vec![7; 100_000]);
     cluster.put(&new);
+    cluster.create_owner("quorum");
+
+    cluster.start();
+    assert_eq!(cluster.faults(), [""; 0]);
+    cluster.expect(&new);
+    cluster.expect_owner("quorum");
     cluster.kill();
 
     cluster.start();
