@@ -4,6 +4,7 @@ mod builds;
 mod embedding;
 pub(crate) mod example;
 pub(crate) mod readme;
+pub(crate) mod released;
 mod repository;
 
 use std::path::Path;

@@ -21,8 +21,12 @@ impl Example {
     /// The page's first `rust` and `toml` blocks, with `replacement` in place of `address` in the dependencies.
     pub(crate) fn of(page: &str, address: &str, replacement: &str) -> Result<Self> {
         let page = with_plain_line_ends(page);
-        let (source, manifest) = (first_block(&page, "rust")?, first_block(&page, "toml")?);
-        ensure!(manifest.contains(address), "the page's first `toml` block has to name {address}");
+        Self::new(first_block(&page, "rust")?, first_block(&page, "toml")?, address, replacement)
+    }
+
+    /// A program whose `manifest` begins with `[dependencies]`, with `replacement` in place of `address` there.
+    pub(crate) fn new(source: &str, manifest: &str, address: &str, replacement: &str) -> Result<Self> {
+        ensure!(manifest.contains(address), "the program's dependencies have to name {address}");
         let dependencies = manifest.replace("[dependencies]", "").replace(address, replacement);
         Ok(Self { source: source.to_owned(), dependencies })
     }
