@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use blockraft_input::text;
+use blockraft_platform::durable_file;
 use blockraft_transport::PeerAddress;
 use blockraft_transport::address::ParseAddressError;
 use blockraft_transport_quic::pki::files::{ReadSecretError, read_credentials, write_secret};
@@ -127,20 +128,11 @@ impl ClientConfig {
     /// [`SaveError`], which names the file.
     pub fn save_members(&self, dir: &Path, members: &[Member]) -> Result<(), SaveError> {
         let text = client_toml(self.cluster, members)?;
-        let (path, beside) = (dir.join(FILE), dir.join(FILE_BESIDE));
-        let failed = |path: &Path| {
-            let path = path.to_owned();
-            move |source| SaveError::Io { path, source }
-        };
+        let path = dir.join(FILE);
         // A member and a command may update one folder at the same time. Some network file systems can't lock folders.
         let _lock = fs::File::open(dir).and_then(|folder| folder.lock().map(|()| folder));
-        let written = fs::File::create(&beside).and_then(|mut file| {
-            io::Write::write_all(&mut file, text.as_bytes())?;
-            file.sync_all()
-        });
-        written.map_err(failed(&beside))?;
-        fs::rename(&beside, &path).map_err(failed(&path))?;
-        fs::File::open(dir).and_then(|dir| dir.sync_all()).map_err(failed(dir))
+        durable_file::replace_with(&path, text.as_bytes(), &dir.join(FILE_BESIDE), fs::File::create)
+            .map_err(|source| SaveError::Io { path, source })
     }
 
     /// Writes a client's folder.

@@ -174,7 +174,7 @@ fn prepare(path: &Path, root: &Root, access: Access) -> io::Result<Sharding> {
             let text = "the directory has no SHARDING file: use the `blocks` directory of a Kubo repository";
             return Err(io::Error::new(ErrorKind::InvalidData, text));
         }
-        create(path, root)?;
+        create(path)?;
     }
     let text = sharding::read(path)?;
     let text = String::from_utf8_lossy(&text);
@@ -207,7 +207,7 @@ fn examine(path: &Path, root: &Root, sharding: Sharding, access: Access) -> io::
 }
 
 /// Accepts an empty directory, and the remains of an interrupted creation.
-fn create(path: &Path, root: &Root) -> io::Result<()> {
+fn create(path: &Path) -> io::Result<()> {
     for entry in fs::read_dir(path)? {
         let name = entry?.file_name();
         if ![LOST_AND_FOUND, UNFINISHED].into_iter().chain(Root::LOCK_FILE).any(|allowed| name == allowed) {
@@ -216,11 +216,7 @@ fn create(path: &Path, root: &Root) -> io::Result<()> {
             return Err(io::Error::new(ErrorKind::InvalidData, text));
         }
     }
-    let mut file = File::create(path.join(UNFINISHED))?;
-    file.write_all(DEFAULT_SHARDING.as_bytes())?;
-    file.sync_all()?;
-    fs::rename(path.join(UNFINISHED), path.join(SHARDING))?;
-    root.sync()
+    durable_file::replace_with(&path.join(SHARDING), DEFAULT_SHARDING.as_bytes(), &path.join(UNFINISHED), File::create)
 }
 
 /// Only `NotFound` means that a file is absent.

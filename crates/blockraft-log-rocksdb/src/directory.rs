@@ -8,10 +8,10 @@
 //! ```
 
 use std::fs::{self, File, TryLockError};
-use std::io::{self, Write};
+use std::io;
 use std::path::{Path, PathBuf};
 
-use blockraft_platform::{open_lock_file, sync_directory};
+use blockraft_platform::{durable_file, open_lock_file, sync_directory};
 use blockraft_types::GroupId;
 
 use crate::watermark;
@@ -85,12 +85,7 @@ impl Directory {
         let mut bytes = Vec::from(*MAGIC);
         bytes.extend_from_slice(&VERSION.to_le_bytes());
         bytes.extend_from_slice(&crc32c::crc32c(&bytes).to_le_bytes());
-        let unfinished = self.path.join("FORMAT.new");
-        let mut file = File::create(&unfinished)?;
-        file.write_all(&bytes)?;
-        file.sync_all()?;
-        fs::rename(unfinished, format_path(&self.path))?;
-        self.sync()
+        durable_file::replace_with(&format_path(&self.path), &bytes, &self.path.join("FORMAT.new"), File::create)
     }
 
     /// Makes the names in the directory durable.

@@ -13,7 +13,6 @@
 //!
 //! The crate starts no task or thread, and reads only tokio's clock, so runs in virtual time are reproducible.
 
-pub mod durable_file;
 pub mod fence_file;
 pub mod founding;
 pub mod guarded;

@@ -1,4 +1,4 @@
-//! The file-system calls that differ between Linux, macOS and Windows.
+//! The file-system calls that differ between Linux, macOS and Windows, and the durable replacement of files.
 //!
 //! This crate is internal to blockraft, and any release may change it.
 //!
@@ -9,14 +9,10 @@
 //! # Example
 //!
 //! ```
-//! use std::fs::{self, File};
-//!
 //! # let directory = tempfile::tempdir()?;
-//! let unfinished = directory.path().join("state.new");
 //! let path = directory.path().join("state");
-//! File::create(&unfinished)?.sync_all()?;
-//! fs::rename(&unfinished, &path)?;
-//! blockraft_platform::sync_parent(&path)?;
+//! blockraft_platform::durable_file::replace(&path, b"ready")?;
+//! assert_eq!(std::fs::read(&path)?, b"ready");
 //! # Ok::<(), std::io::Error>(())
 //! ```
 //!
@@ -31,6 +27,7 @@
 //!   on each, and `sync_all` once.
 
 mod directory;
+pub mod durable_file;
 #[cfg(windows)]
 mod errno;
 #[cfg(windows)]

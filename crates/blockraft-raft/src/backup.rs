@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use blockraft_driver::forced_recovery::TERMS_AHEAD;
-use blockraft_peers::durable_file;
+use blockraft_platform::durable_file;
 use blockraft_types::{LogIndex, Membership, Position, Term};
 use tracing::warn;
 

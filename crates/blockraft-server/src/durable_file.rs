@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use anyhow::Context;
-pub(crate) use blockraft_peers::durable_file::{remove, rename, replace};
+pub(crate) use blockraft_platform::durable_file::{remove, rename, replace};
 use serde::Serialize;
 
 /// As [`replace`], with `value` as TOML.

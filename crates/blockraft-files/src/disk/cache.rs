@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use blockraft_blocks::{Cid, HashCode, Multihash};
+use blockraft_platform::durable_file;
 use bytes::Bytes;
 
 use crate::access::{AccessError, BlockAccess};
@@ -110,11 +111,13 @@ impl FileCache {
                 records.extend_from_slice(&record.fields);
             }
             let copy = Unfinished::beside(&self.path);
-            let (mut file, sum) = (File::create_new(copy.path())?, digest(&records));
-            file.set_permissions(fs::metadata(&self.path)?.permissions())?;
-            io::copy(&mut HEADER.chain(&*records).chain(sum.as_bytes()), &mut file)?;
-            file.sync_all()?;
-            fs::rename(copy.path(), &self.path)
+            let sum = digest(&records);
+            records.splice(..0, HEADER.iter().copied());
+            records.extend_from_slice(sum.as_bytes());
+            durable_file::replace_with(&self.path, &records, copy.path(), |copy| {
+                let file = File::create_new(copy)?;
+                file.set_permissions(fs::metadata(&self.path)?.permissions()).map(|()| file)
+            })
         })
         .await
     }

@@ -1,10 +1,10 @@
 //! A file with the label of a store: one line of text.
 
-use std::fs::{self, File};
-use std::io::{self, ErrorKind, Read, Write};
+use std::fs::File;
+use std::io::{self, ErrorKind, Read};
 use std::path::Path;
 
-use blockraft_platform::sync_parent;
+use blockraft_platform::durable_file;
 
 /// Returns [`DAMAGED`] for a damaged file, because a part of a label could look like the label of another group.
 pub(super) fn read(path: &Path) -> io::Result<Option<String>> {
@@ -25,14 +25,7 @@ pub(super) fn write(path: &Path, label: &str) -> io::Result<()> {
         let text = format!("a label must be one line of at most {LABEL_BYTES_MAX} bytes");
         return Err(io::Error::new(ErrorKind::InvalidInput, text));
     }
-    let mut temporary = path.as_os_str().to_owned();
-    temporary.push(".new");
-    let mut file = File::create(&temporary)?;
-    file.write_all(format!("{label}\n").as_bytes())?;
-    file.sync_all()?;
-    drop(file);
-    fs::rename(&temporary, path)?;
-    sync_parent(path)
+    durable_file::replace_with(path, format!("{label}\n").as_bytes(), &path.with_added_extension("new"), File::create)
 }
 
 fn is_valid(label: &str) -> bool {
@@ -44,7 +37,9 @@ const LABEL_BYTES_MAX: usize = 1024;
 
 #[cfg(test)]
 mod tests {
-    use super::{DAMAGED, ErrorKind, LABEL_BYTES_MAX, fs, read, write};
+    use std::fs;
+
+    use super::{DAMAGED, ErrorKind, LABEL_BYTES_MAX, read, write};
 
     #[test]
     fn a_label_is_one_line_and_anything_else_is_damaged() {

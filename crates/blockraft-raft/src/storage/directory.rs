@@ -5,8 +5,7 @@ use std::fs::{self, File, TryLockError};
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::{self, Path, PathBuf};
 
-use blockraft_peers::durable_file;
-use blockraft_platform::{Volume, open_lock_file, sync_directory};
+use blockraft_platform::{Volume, durable_file, open_lock_file, sync_directory};
 use tokio::sync::oneshot;
 
 use crate::schema::TYPES;

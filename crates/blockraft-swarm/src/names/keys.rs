@@ -3,13 +3,14 @@
 use core::sync::atomic::{AtomicBool, Ordering};
 use std::collections::BTreeMap;
 use std::fs::{self, DirBuilder, File, OpenOptions};
-use std::io::{self, Read, Write};
+use std::io::{self, Read};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use blockraft_node::swarm::SwarmError;
 use blockraft_node::swarm::SwarmErrorKind::{Absent, Failed, Invalid};
+use blockraft_platform::{durable_file, sync_directory};
 use libp2p::PeerId;
 use libp2p::identity::{Keypair, PublicKey};
 use parking_lot::Mutex;
@@ -132,9 +133,7 @@ impl Keys {
         let (path, mut cache) = (self.path(not_own(name)?)?, self.turn.lock());
         cache.remove(name);
         self.ids.lock().remove(name);
-        fs::remove_file(&path)
-            .and_then(|()| File::open(&self.folder)?.sync_all())
-            .map_err(|error| failed(&path, &error))
+        fs::remove_file(&path).and_then(|()| sync_directory(&self.folder)).map_err(|error| failed(&path, &error))
     }
 
     pub(crate) fn rename(&self, old: &str, new: &str) -> Result<Keypair, SwarmError> {
@@ -145,9 +144,7 @@ impl Keys {
         }
         cache.retain(|name, _| name != old && name != new);
         self.ids.lock().retain(|name, _| name != old && name != new);
-        fs::rename(&from, &to)
-            .and_then(|()| File::open(&self.folder)?.sync_all())
-            .map_err(|error| failed(&from, &error))?;
+        durable_file::rename(&from, &to).map_err(|error| failed(&from, &error))?;
         Ok(key)
     }
 
@@ -190,19 +187,13 @@ impl Keys {
     fn write(&self, path: &Path, bytes: &[u8]) -> Result<(), SwarmError> {
         // No name of a key begins with a dot.
         let draft = self.folder.join(".new");
-        let write = || {
-            let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&draft)?;
-            file.write_all(bytes)?;
-            file.sync_all()?;
-            fs::rename(&draft, path)?;
-            self.is_changed.store(true, Ordering::SeqCst);
-            self.folder
-                .ancestors()
-                .take(3)
-                .filter(|folder| !folder.as_os_str().is_empty())
-                .try_for_each(|folder| File::open(folder)?.sync_all())
-        };
-        write().map_err(|error| failed(path, &error))
+        let create = |draft| OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(draft);
+        let written = durable_file::replace_with(path, bytes, &draft, create);
+        // The new key may be in place even after an error.
+        self.is_changed.store(true, Ordering::SeqCst);
+        // The first start has created the directories.
+        let mut parents = self.folder.ancestors().skip(1).take(2).filter(|folder| !folder.as_os_str().is_empty());
+        written.and_then(|()| parents.try_for_each(sync_directory)).map_err(|error| failed(path, &error))
     }
 
     fn read(&self, name: &str) -> Result<Vec<u8>, SwarmError> {

@@ -6,7 +6,7 @@ use std::io::{self, Write};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt, fchown};
 use std::path::Path;
 
-use blockraft_platform::sync_parent;
+use crate::sync_parent;
 
 /// Atomically replaces the contents of the file at `path`: after a power cut, the contents are either old or new.
 ///
@@ -19,10 +19,26 @@ use blockraft_platform::sync_parent;
 pub fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let unfinished = path.with_extension("new");
     remove(&unfinished)?;
-    let mut file = create_like(path, &unfinished)?;
+    replace_with(path, bytes, &unfinished, |unfinished| create_like(path, unfinished))
+}
+
+/// As [`replace`], through the file `unfinished` in the same directory, which `create` opens empty.
+///
+/// So the caller chooses the owner and the permissions, and what happens to a file that a crash has left.
+///
+/// # Errors
+/// Those of `create` and of the file system; the contents are then old or new, and `unfinished` may remain.
+pub fn replace_with<'a>(
+    path: &Path,
+    bytes: &[u8],
+    unfinished: &'a Path,
+    create: impl FnOnce(&'a Path) -> io::Result<File>,
+) -> io::Result<()> {
+    let mut file = create(unfinished)?;
     file.write_all(bytes)?;
-    file.sync_data()?;
-    rename(&unfinished, path)
+    file.sync_all()?;
+    drop(file);
+    rename(unfinished, path)
 }
 
 /// Creates `unfinished` with the owner and the permissions for `path`.
@@ -78,14 +94,40 @@ pub fn remove(path: &Path) -> io::Result<()> {
 #[cfg(test)]
 #[cfg(target_os = "linux")]
 mod tests {
-    use std::fs;
-    use std::os::unix::fs::{MetadataExt, chown};
+    use std::fs::{self, File};
+    use std::os::unix::fs::{MetadataExt, OpenOptionsExt, chown};
     use std::thread;
 
     use rustix::process::{Uid, geteuid};
     use rustix::thread::set_thread_uid;
 
-    use super::replace;
+    use super::{replace, replace_with};
+
+    #[test]
+    fn the_caller_chooses_the_temporary_file_and_its_permissions() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("key");
+        let unfinished = directory.path().join(".new");
+        fs::write(&path, "old").unwrap();
+        let create = |path| File::options().write(true).create_new(true).mode(0o400).open(path);
+        replace_with(&path, b"new", &unfinished, create).unwrap();
+        assert_eq!(fs::read(&path).unwrap(), b"new");
+        assert_eq!(fs::metadata(&path).unwrap().mode() & 0o777, 0o400);
+        assert_eq!(fs::read_dir(&directory).unwrap().count(), 1);
+    }
+
+    #[test]
+    fn a_failed_write_leaves_the_old_contents() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("FORMAT");
+        let unfinished = directory.path().join("FORMAT.new");
+        fs::write(&path, "old").unwrap();
+        fs::write(&unfinished, "").unwrap();
+        // The file is open only for reading.
+        replace_with(&path, b"new", &unfinished, File::open).unwrap_err();
+        assert_eq!(fs::read(&path).unwrap(), b"old");
+        assert!(unfinished.try_exists().unwrap());
+    }
 
     #[test]
     fn a_user_writes_into_a_folder_of_root() {
