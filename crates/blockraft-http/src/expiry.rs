@@ -15,7 +15,7 @@ pub(crate) fn of_options(at: Option<&str>, within: Option<&str>, now: ClusterTim
             None => parse(at_name, text, now).map(Some),
         },
         (None, Some(text)) => {
-            let span = duration::parse_lifetime(text).map_err(|error| format!("{in_name}: {error}"))?;
+            let span = duration::parse(text).map_err(|error| format!("{in_name}: {error}"))?;
             let time = Some(now.expiry_after(span)).filter(|time| !span.is_zero() && *time < YEAR_10000);
             time.map(Some).ok_or_else(|| format!("{in_name}: the duration must be above 0 and end by the year 9999"))
         }

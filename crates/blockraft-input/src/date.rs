@@ -1,7 +1,12 @@
 //! Dates, with or without a time of day.
+//!
+//! These functions count from [`EPOCH`], since a [`jiff::Timestamp`] ends a day before `9999-12-31T23:59:59Z`, which
+//! other programs write for "never".
 
-use time::OffsetDateTime;
-use time::format_description::well_known::Rfc3339;
+use jiff::SignedDuration;
+use jiff::civil::DateTime;
+use jiff::fmt::temporal::Pieces;
+use jiff::tz::Offset;
 
 use crate::error::ParseError;
 use crate::value;
@@ -14,16 +19,33 @@ use crate::value;
 /// # Errors
 /// Another form, such as the ambiguous `01/02/2030`, or a day that doesn't exist.
 pub fn parse(text: &str) -> Result<(i64, u32), ParseError> {
-    let text = value::clean(text).to_ascii_uppercase();
-    let (day, rest) = text.split_once(['T', ' ']).unwrap_or((&text, "00:00"));
-    let (clock, offset) = rest.split_at(rest.find(['Z', 'U', '+', '-']).unwrap_or(rest.len()));
-    let seconds = if clock.matches(':').count() == 1 { ":00" } else { "" };
-    let offset = match offset.split_at_checked(3) {
-        _ if matches!(offset, "" | "UTC") => "Z".to_owned(),
-        Some((hours, minutes)) if matches!(minutes.len(), 0 | 2) => format!("{hours}:{minutes:0<2}"),
-        _ => offset.to_owned(),
-    };
-    OffsetDateTime::parse(&format!("{day}T{}{seconds}{offset}", clock.trim()), &Rfc3339)
-        .map(|moment| (moment.unix_timestamp(), moment.nanosecond()))
-        .map_err(|_| ParseError("expected a date such as 2030-01-31 or 2030-01-31T12:00:00Z"))
+    let text = value::clean(text).replace(" UTC", "Z").replace(" +", "+").replace(" -", "-");
+    let time = nanoseconds(&text, Some(Offset::UTC))
+        .ok_or(ParseError("expected a date such as 2030-01-31 or 2030-01-31T12:00:00Z"))?;
+    Ok((time.div_euclid(SECOND) as i64, time.rem_euclid(SECOND) as u32))
 }
+
+/// Parses a time with an offset, as protocols send it, into nanoseconds since 1970.
+#[must_use]
+pub fn parse_rfc3339(text: &str) -> Option<i128> {
+    nanoseconds(text, None)
+}
+
+/// Formats nanoseconds since 1970 in UTC. RFC 3339 has only the years 0 to 9999.
+#[must_use]
+pub fn rfc3339(nanoseconds: i128) -> Option<String> {
+    let time = EPOCH.checked_add(SignedDuration::try_from_nanos_i128(nanoseconds)?).ok()?;
+    (time.year() >= 0).then(|| format!("{time}Z"))
+}
+
+fn nanoseconds(text: &str, default_offset: Option<Offset>) -> Option<i128> {
+    // `20300131` may be a count of seconds, and a zone such as `[Europe/Paris]` needs a database.
+    let has_dashes = text.as_bytes().get(4) == Some(&b'-');
+    let pieces = Pieces::parse(text).ok().filter(|pieces| has_dashes && pieces.time_zone_annotation().is_none())?;
+    let offset = SignedDuration::from(pieces.to_numeric_offset().or(default_offset)?);
+    let local = pieces.date().to_datetime(pieces.time().unwrap_or_default());
+    Some(local.duration_since(EPOCH).as_nanos() - offset.as_nanos())
+}
+
+const EPOCH: DateTime = DateTime::constant(1970, 1, 1, 0, 0, 0, 0);
+const SECOND: i128 = 1_000_000_000;

@@ -4,7 +4,6 @@
 //! option.
 
 pub mod date;
-mod decimal;
 pub mod duration;
 mod error;
 pub mod shown;

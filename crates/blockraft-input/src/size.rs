@@ -1,43 +1,35 @@
 //! Sizes in bytes.
 
+use bytesize::{ByteSize, ParseOptions, UnitSystem};
+
 use crate::error::ParseError;
-use crate::{decimal, value};
+use crate::value;
 
 /// Parses sizes such as `262144`, `256KiB`, `100Gi` and `1.5 TB`, in any case.
 ///
-/// `K`, `Ki` and `KiB` are 1,024 bytes, `KB` is 1,000, and so on up to `P`. A part of a byte is dropped.
+/// `K`, `Ki` and `KiB` are 1,024 bytes, `KB` is 1,000, and so on up to `E`. A part of a byte is dropped.
 ///
 /// # Errors
 /// Another form, or more than 64 bits hold.
 pub fn parse(text: &str) -> Result<u64, ParseError> {
-    let (number, unit) = decimal::split(value::clean(text));
-    let unit = match unit.to_ascii_lowercase().as_str() {
+    let text = value::clean(text);
+    let size = ParseOptions::default().short_units(UnitSystem::Iec).parse(text).map_err(|_| FORM)?;
+    let has_prefix = text.contains(|letter: char| letter.is_alphabetic() && !matches!(letter, 'b' | 'B'));
+    match size.as_u64() {
         // `1.000` may mean a thousand.
-        "" | "b" | "byte" | "bytes" => (!number.contains('.')).then_some(1),
-        unit => (1..).zip("kmgtp".chars()).find_map(|(power, prefix)| match unit.strip_prefix(prefix)? {
-            "" | "i" | "ib" => Some(1_024_u128.pow(power)),
-            "b" => Some(1_000_u128.pow(power)),
-            _ => None,
-        }),
-    };
-    let bytes = unit.and_then(|unit| decimal::times(number, unit));
-    // Zero often means "off", so nothing is rounded to it.
-    let bytes = bytes.filter(|bytes| 0 < *bytes || number.trim_matches(['0', '_', '.']).is_empty());
-    let bytes = bytes.ok_or(ParseError("expected a number of bytes, such as 262144, 256KiB or 1.5GB"))?;
-    bytes.try_into().map_err(|_| ParseError("more bytes than fit into 64 bits"))
+        _ if text.contains('.') && !has_prefix => Err(FORM),
+        // Zero often means "off", so nothing is rounded to it.
+        0 if text.contains(|digit| matches!(digit, '1'..='9')) => Err(FORM),
+        // The library saturates.
+        u64::MAX if text.parse::<u64>().is_err() => Err(ParseError("more bytes than fit into 64 bits")),
+        bytes => Ok(bytes),
+    }
 }
 
 /// Formats sizes as `17 B`, `2.5 KiB` or `1.2 GiB`.
 #[must_use]
 pub fn human(bytes: u64) -> String {
-    let mut amount = bytes as f64;
-    let mut unit = "B";
-    for next in ["KiB", "MiB", "GiB", "TiB"] {
-        if amount < 1_024.0 {
-            break;
-        }
-        amount /= 1_024.0;
-        unit = next;
-    }
-    if unit == "B" { format!("{bytes} B") } else { format!("{amount:.1} {unit}") }
+    ByteSize::b(bytes).display().iec().to_string()
 }
+
+const FORM: ParseError = ParseError("expected a number of bytes, such as 262144, 256KiB or 1.5GB");

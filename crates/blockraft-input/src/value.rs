@@ -1,10 +1,12 @@
 //! Values of variables and options, with the spaces, quotes and line ends that `.env` files and manifests leave.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use crate::error::ParseError;
 
 /// Drops white space and byte order marks at both ends, and one pair of quotes around the whole.
+///
+/// The result must never change: members derive their keys from a cleaned secret, and clean stored cluster settings.
 #[must_use]
 pub fn clean(text: &str) -> &str {
     let text = trim(text);
@@ -30,15 +32,12 @@ pub fn list(text: &str) -> impl Iterator<Item = &str> {
     clean(text).split([',', '\r', '\n']).map(clean).filter(|item| !item.is_empty())
 }
 
-/// The [`clean`] form of a path. A path that `exists` as it was typed stays as it is, so that its data is found.
-///
-/// Most callers pass [`Path::exists`].
+/// The [`clean`] form of a path.
 ///
 /// # Errors
 /// The path is empty, has several lines or an unmatched quote, or begins with a `~` that no shell has replaced.
-pub fn path(typed: impl AsRef<Path>, exists: impl FnOnce(&Path) -> bool) -> Result<PathBuf, ParseError> {
-    let typed = typed.as_ref();
-    let Some(text) = typed.to_str().filter(|_| !exists(typed)).map(clean) else { return Ok(typed.to_owned()) };
+pub fn path(text: &str) -> Result<&Path, ParseError> {
+    let text = clean(text);
     if text.is_empty() {
         Err(ParseError("the path is empty"))
     } else if text.contains(['\r', '\n']) || text.contains("-----BEGIN") {
@@ -48,7 +47,7 @@ pub fn path(typed: impl AsRef<Path>, exists: impl FnOnce(&Path) -> bool) -> Resu
     } else if Path::new(text).starts_with("~") {
         Err(ParseError("only a shell replaces ~: write the whole path"))
     } else {
-        Ok(text.into())
+        Ok(Path::new(text))
     }
 }
 

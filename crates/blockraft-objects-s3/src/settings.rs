@@ -163,6 +163,6 @@ pub(crate) enum Identity<'a> {
 }
 
 fn trimmed(value: &str) -> Option<String> {
-    let value = value.trim_start_matches('\u{feff}').trim();
+    let value = value.trim();
     (!value.is_empty()).then(|| value.to_owned())
 }

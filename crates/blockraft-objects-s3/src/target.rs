@@ -54,7 +54,7 @@ impl FromStr for Target {
 
     // No error quotes the text, since a URL may contain a password.
     fn from_str(text: &str) -> Result<Self, ObjectError> {
-        let text = text.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']);
+        let text = text.trim_end_matches(['\r', '\n']);
         if text.trim().is_empty() {
             return Err(refused("the target is empty: name a folder or s3://bucket/prefix"));
         }

@@ -3,11 +3,10 @@
 use std::collections::BTreeMap;
 
 use blockraft_blocks::{HashCode, Multihash};
+use blockraft_input::{date, text};
 use blockraft_types::Position;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use time::OffsetDateTime;
-use time::format_description::well_known::Rfc3339;
 
 use crate::chunk;
 use crate::layout::{MANIFESTS, POINTS, Unreadable};
@@ -143,7 +142,8 @@ impl Backup {
         struct Versioned {
             format: u32,
         }
-        let mut lines = str::from_utf8(bytes).unwrap_or_default().trim_start_matches('\u{feff}').lines();
+        let text = text::decode(bytes).map_err(|_| Unreadable::Damaged)?;
+        let mut lines = text.lines();
         let line =
             lines.next().filter(|line| lines.next() == Some(&digest(line.as_bytes()))).ok_or(Unreadable::Damaged)?;
         if serde_json::from_str(line).is_ok_and(|Versioned { format }| LAYERED_FORMAT < format) {
@@ -156,8 +156,8 @@ impl Backup {
 /// The id for a time in seconds since 1970, and the digits behind.
 #[must_use]
 pub fn id(time: u64, digits: u32) -> String {
-    let time = OffsetDateTime::from_unix_timestamp(time.cast_signed()).unwrap_or(OffsetDateTime::UNIX_EPOCH);
-    format!("{}-{digits:08x}", time.format(&Rfc3339).unwrap_or_default().replace(['-', ':'], ""))
+    let time = date::rfc3339(i128::from(time) * 1_000_000_000).or_else(|| date::rfc3339(0)).unwrap_or_default();
+    format!("{}-{digits:08x}", time.replace(['-', ':'], ""))
 }
 
 /// `Some` for a name with the form of an id.

@@ -12,6 +12,7 @@ mod raft;
 mod report;
 pub(crate) mod shared;
 pub(crate) mod sources;
+mod stored_amount;
 pub(crate) mod swarm;
 
 pub(crate) use beside::Beside;
@@ -20,15 +21,6 @@ pub use node::{Settings, SettingsError};
 pub use report::{Report, Setting, Source};
 #[doc(hidden)]
 pub use sources::unknown_variables;
-
-/// Parses sizes such as `262144` and `256KiB`.
-///
-/// # Errors
-/// The expected form.
-#[doc(hidden)]
-pub fn parse_size(text: &str) -> Result<u64, String> {
-    blockraft_input::size::parse(text).map_err(|error| error.to_string())
-}
 
 #[cfg(test)]
 mod tests;

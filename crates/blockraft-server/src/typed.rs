@@ -9,14 +9,20 @@ use blockraft_input::value;
 
 /// A path without stray spaces, quotes and line ends, unless it exists with them.
 ///
+/// Without that exception, a node whose data is under such a name would start on a new, empty directory.
+///
 /// # Errors
 /// Those of [`value::path`]; the path exists in both spellings; a secret stands in place of the path.
 pub fn path(typed: impl AsRef<Path>) -> Result<PathBuf, String> {
     let (typed, exists) = (typed.as_ref(), |path: &Path| path.symlink_metadata().is_ok());
-    if !exists(typed) {
-        refuse_secret(&typed.to_string_lossy())?;
-    }
-    let path = value::path(typed, exists)?;
+    let path = match typed.to_str() {
+        _ if exists(typed) => typed,
+        Some(text) => {
+            refuse_secret(text)?;
+            value::path(text)?
+        }
+        None => refuse_secret(&typed.to_string_lossy()).map(|()| typed)?,
+    };
     let clean = typed.to_str().map_or(typed, |text| Path::new(value::clean(text)));
     let meant =
         clean.strip_prefix("~").ok().zip(env::home_dir()).map_or(clean.to_owned(), |(rest, home)| home.join(rest));
@@ -25,7 +31,7 @@ pub fn path(typed: impl AsRef<Path>) -> Result<PathBuf, String> {
             "both {path:?} and {meant:?} exist: name the second exactly, or rename the first and name that"
         ));
     }
-    Ok(path)
+    Ok(path.to_owned())
 }
 
 /// Refuses a value that a later message must not quote.

@@ -12,6 +12,7 @@ use core::time::Duration;
 use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
+use std::time::SystemTime;
 
 use libp2p::multiaddr::Protocol;
 use parking_lot::Mutex;
@@ -19,8 +20,6 @@ use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use reqwest::header::{ACCEPT, CONTENT_TYPE, HOST, LOCATION, RETRY_AFTER};
 use reqwest::redirect::Policy;
 use reqwest::{Client, Response, StatusCode, Url};
-use time::OffsetDateTime;
-use time::format_description::well_known::Rfc2822;
 use tokio::sync::OnceCell;
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
@@ -137,7 +136,7 @@ impl Web {
 fn requested_pause(answer: &Response) -> Option<Duration> {
     let named = || {
         let text = answer.headers().get(RETRY_AFTER)?.to_str().ok()?;
-        let until_date = || (OffsetDateTime::parse(text, &Rfc2822).ok()? - OffsetDateTime::now_utc()).try_into().ok();
+        let until_date = || httpdate::parse_http_date(text).ok()?.duration_since(SystemTime::now()).ok();
         text.parse().ok().map(Duration::from_secs).or_else(until_date)
     };
     match answer.status() {

@@ -21,7 +21,7 @@ pub(crate) fn path() -> impl TypedValueParser<Value = PathBuf> {
 
 /// A folder as in [`path`], or a prefix in a bucket.
 pub(crate) fn target(text: &str) -> Result<Target, String> {
-    let line = text.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']);
+    let line = text.trim_end_matches(['\r', '\n']);
     let cleaned = if line.is_empty() { PathBuf::new() } else { rules::path(line)? };
     let target = cleaned.to_string_lossy().parse::<Target>().map_err(|error| error.to_string())?;
     // Only the server knows whether a prefix exists as it was typed.

@@ -3,8 +3,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use blockraft_catalog::PinId;
-use time::OffsetDateTime;
-use time::format_description::well_known::Rfc3339;
+use blockraft_input::date;
 
 /// Nanoseconds since 1970. The clock gives the milliseconds, and the pin's id the rest, so that pins are seldom equal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -18,8 +17,8 @@ impl When {
     /// Reads a time as RFC 3339 writes times.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         // Some clients send the sign of `+01:00` as it is, which means a space in a query.
-        let moment = OffsetDateTime::parse(&text.replace(' ', "+"), &Rfc3339).ok()?;
-        Some(Self(u64::try_from(moment.unix_timestamp_nanos().max(0)).unwrap_or(u64::MAX)))
+        let moment = date::parse_rfc3339(&text.replace(' ', "+"))?;
+        Some(Self(u64::try_from(moment.max(0)).unwrap_or(u64::MAX)))
     }
 
     /// All that a client in JavaScript keeps of the moment.
@@ -28,13 +27,8 @@ impl When {
     }
 
     pub(crate) fn text(self) -> String {
-        text_of(self.0.into()).unwrap_or_else(|| "1970-01-01T00:00:00Z".to_owned())
+        date::rfc3339(self.0.into()).unwrap_or_else(|| "1970-01-01T00:00:00Z".to_owned())
     }
-}
-
-/// A time in the form of RFC 3339, which ends with the year 9999.
-pub(crate) fn text_of(nanoseconds: i128) -> Option<String> {
-    OffsetDateTime::from_unix_timestamp_nanos(nanoseconds).ok()?.format(&Rfc3339).ok()
 }
 
 /// The time for a new order: a millisecond that no other order of this process has, unless the clock is far behind.

@@ -8,6 +8,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, Request, StatusCode, Version};
 use axum::response::Response;
 use blockraft_blocks::{Cid, CidTarget};
+use blockraft_input::text;
 use blockraft_node::request_record::RequestRecord;
 use blockraft_node::swarm::Swarm;
 use blockraft_node::{Account, Consistency, Node, PinSet, UploadKind};
@@ -77,8 +78,8 @@ impl Call {
         if let Some(part) = upload.next().await?.filter(|part| part.path == "stdin") {
             let too_long = || Failure::bad_request(format!("more than {ARGUMENT_BYTES_MAX} bytes of arguments"));
             let bytes = part.into_bytes(ARGUMENT_BYTES_MAX).await?.ok_or_else(too_long)?;
-            let text = str::from_utf8(&bytes).map_err(|_| Failure::bad_request("the arguments are not valid UTF-8"))?;
-            self.query.add_arguments(text)?;
+            let text = text::decode(&bytes).map_err(|_| Failure::bad_request("the arguments are not valid UTF-8"))?;
+            self.query.add_arguments(&text)?;
             self.record.about(|| self.query.arguments());
         }
         // The connection stays open only behind a whole request.

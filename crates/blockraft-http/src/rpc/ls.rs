@@ -7,13 +7,12 @@ use blockraft_graph::dag_pb::{PbLink, PbNode};
 use blockraft_graph::entry::Entry;
 use blockraft_graph::metadata::Metadata;
 use blockraft_graph::unixfs::UnixFsTime;
+use blockraft_input::date;
 use bytes::Bytes;
 use futures::future::ready;
 use futures::stream::BoxStream;
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 use serde_json::{Value, json};
-use time::OffsetDateTime;
-use time::format_description::well_known::Rfc3339;
 
 use crate::empty_folder::ReadAccess;
 use crate::rpc::batch_failures::BatchFailures;
@@ -170,7 +169,7 @@ async fn sorted(mut entries: Entries, mut memory: Reservation) -> Result<Entries
 
 /// RFC 3339 has no text for years beyond 9999.
 fn time_text(UnixFsTime { seconds, nanoseconds }: UnixFsTime) -> Option<String> {
-    OffsetDateTime::from_unix_timestamp(seconds).ok()?.replace_nanosecond(nanoseconds).ok()?.format(&Rfc3339).ok()
+    date::rfc3339(i128::from(seconds) * 1_000_000_000 + i128::from(nanoseconds))
 }
 
 /// Go's zero time.

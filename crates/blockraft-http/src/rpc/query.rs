@@ -41,7 +41,7 @@ impl Query {
 
     /// Adds the lines of `text` as arguments, without empty ones.
     pub(crate) fn add_arguments(&mut self, text: &str) -> Result<(), Failure> {
-        let lines = text.trim_start_matches('\u{feff}').lines().filter(|line| !line.is_empty());
+        let lines = text.lines().filter(|line| !line.is_empty());
         self.pairs.extend(lines.take(LINES_MAX + 1).map(|line| ("arg".to_owned(), line.to_owned(), None)));
         if LINES_MAX < self.pairs.len() {
             return Err(Failure::bad_request(format!("more than {LINES_MAX} arguments; send them in several calls")));

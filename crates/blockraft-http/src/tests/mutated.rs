@@ -127,7 +127,7 @@ fn mutated_host_and_origin_headers_are_trusted_only_with_a_loopback_host() {
 #[test]
 fn mutated_expiry_times_lie_in_the_future() {
     let now = blockraft_node::ClusterTime::of_clock(UNIX_EPOCH.elapsed().unwrap());
-    check_parser(&["9999-12-31T23:59:59.999Z", "2999-01-31T12:00 01:00", "2999-01-31", "30d", "1.5h30m"], |bytes| {
+    check_parser(&["9999-12-31T23:59:59.999Z", "2999-01-31T12:00 01:00", "2999-01-31", "30d", "1h30.5m"], |bytes| {
         let text = String::from_utf8_lossy(bytes);
         let Ok(time) =
             expiry::of_options(Some(&text), None, now).or_else(|_| expiry::of_options(None, Some(&text), now))

@@ -4,11 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::Codec;
 use blockraft_catalog::{Label, Notes, PinMode, PinRoot};
+use blockraft_input::date;
 use blockraft_node::ORDER_NOTE;
 use futures::future::join_all;
 use serde_json::{Value, json};
-use time::OffsetDateTime;
-use time::format_description::well_known::Rfc3339;
 
 use crate::tests::pinning::{get, order, send};
 use crate::tests::site::Site;
@@ -22,8 +21,8 @@ async fn pages(site: &Site, limit: usize) -> Vec<usize> {
         let Some(oldest) = results.last() else { return lengths };
         assert!(results.iter().all(|pin| ids.insert(pin["requestid"].to_string())), "{page}");
         lengths.push(results.len());
-        let time = OffsetDateTime::parse(oldest["created"].as_str().unwrap(), &Rfc3339).unwrap();
-        before = format!("&before={}", time.replace_millisecond(time.millisecond()).unwrap().format(&Rfc3339).unwrap());
+        let time = date::parse_rfc3339(oldest["created"].as_str().unwrap()).unwrap();
+        before = format!("&before={}", date::rfc3339(time - time % 1_000_000).unwrap());
     }
 }
 

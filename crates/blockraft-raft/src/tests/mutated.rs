@@ -24,7 +24,7 @@ use crate::{backup, batch, member_list};
 
 #[test]
 fn mutated_member_lists_round_trip_within_their_limits() {
-    check_parser(&["1=a:7", "\u{feff}1 = node-1.example:4001, 2=10.0.0.2:65535;\n3=[::1]:7"], |bytes| {
+    check_parser(&["1=a:7", "1 = node-1.example:4001, 2=10.0.0.2:65535;\n3=[::1]:7"], |bytes| {
         let Ok(members) = member_list::parse(&String::from_utf8_lossy(bytes)) else { return false };
         assert!(members.len() <= MEMBERS_MAX);
         assert!(members.iter().all(|(node, address)| node.0 != 0 && address.as_str().len() <= ADDRESS_BYTES_MAX));

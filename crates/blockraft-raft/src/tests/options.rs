@@ -13,8 +13,7 @@ use crate::tests::list::List;
 #[test]
 fn lists_may_have_spaces_lines_and_any_order() {
     let members = [(1, "a:7"), (2, "[::1]:8")].map(|(id, address)| (NodeId(id), address.parse().unwrap()));
-    for list in ["1=a:7,2=[::1]:8", " 2 = [::1]:8 , 1 = a:7, ", "\u{feff}1=a:7\r\n2=[::1]:8\r\n", "01=a:7;\t2=[::1]:8"]
-    {
+    for list in ["1=a:7,2=[::1]:8", " 2 = [::1]:8 , 1 = a:7, ", "1=a:7\r\n2=[::1]:8\r\n", "01=a:7;\t2=[::1]:8"] {
         assert_eq!(parse(list).unwrap(), members.clone().into());
     }
 }

@@ -15,7 +15,7 @@ fn a_denylist_with_a_mistake_is_refused_by_its_line() {
     fs::write(&file, b"\xff").unwrap();
     assert!(refusal().contains("denied.txt"), "the file is no text");
     fs::write(&file, b"# refus\xe9\r\n/ipfs/bafkqaaa").unwrap();
-    assert!(DenylistFile::open(&file).is_ok());
+    assert!(refusal().contains("line 1") && refusal().contains("UTF-8"), "{}", refusal());
 }
 
 #[test]

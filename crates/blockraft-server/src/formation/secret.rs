@@ -1,11 +1,12 @@
 //! The secret that all members of a cluster share: the cluster's id and its certificate authority.
 
 use std::fs::File;
-use std::io::{self, Read};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::sync::Arc;
 
+use blockraft_input::text;
 use blockraft_transport_quic::pki::authority::IssueError;
 use blockraft_transport_quic::{Authority, Credentials, Subject};
 use blockraft_types::ClusterId;
@@ -81,12 +82,9 @@ impl ClusterSecret {
     /// # Errors
     /// See [`SecretError`].
     pub fn read(path: impl AsRef<Path>) -> Result<Self, SecretError> {
-        let (path, mut bytes) = (path.as_ref(), Vec::new());
-        match File::open(path).and_then(|file| file.take(BYTES_MAX).read_to_end(&mut bytes)) {
-            // A secret is ASCII, so its encoding needs no guess: other bytes come from UTF-16 or from copying.
-            Ok(_) => {
-                bytes.into_iter().filter(|byte| (1..128).contains(byte)).map(char::from).collect::<String>().parse()
-            }
+        let path = path.as_ref();
+        match File::open(path).and_then(|file| text::read(file, BYTES_MAX)) {
+            Ok(text) => text.parse(),
             Err(_) if refuse_secret(&path.to_string_lossy()).is_err() => Err(SecretError::NoPath),
             Err(source) => Err(SecretError::Io { path: path.to_owned(), source }),
         }
@@ -119,12 +117,7 @@ impl FromStr for ClusterSecret {
     type Err = SecretError;
 
     fn from_str(text: &str) -> Result<Self, SecretError> {
-        let lines: Vec<&str> = text
-            .trim_start_matches('\u{feff}')
-            .split(['\r', '\n'])
-            .map(str::trim)
-            .filter(|line| !line.is_empty())
-            .collect();
+        let lines: Vec<&str> = text.split(['\r', '\n']).map(str::trim).filter(|line| !line.is_empty()).collect();
         let SecretFile { format, cluster, certificate, key } =
             toml::from_str(&lines.join("\n")).map_err(|_| SecretError::Malformed)?;
         if FORMAT < format {

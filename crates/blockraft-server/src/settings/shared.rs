@@ -14,6 +14,7 @@ use crate::settings::beside::{Beside, cold, collection};
 use crate::settings::forms::Given;
 use crate::settings::keys::{Keys, Mistake};
 use crate::settings::sources::screen;
+use crate::settings::stored_amount;
 use crate::settings::swarm::sharing;
 use crate::typed;
 
@@ -65,8 +66,8 @@ impl Shared {
             // The expiry tasks read this value from the catalog.
             return text.parse::<bool>().map(drop).map_err(|_| Mistake::new(key, "must be true or false"));
         }
-        let given = Given::Text(text.to_owned());
-        check_given(key, &given)?;
+        check_given(key, &Given::Text(text.to_owned()))?;
+        let given = Given::Text(stored_amount::plain(key, text));
         let mut keys = Keys::read(vec![(key, &given)])?;
         (self.collection, self.cold) = (collection(&mut keys, self.collection), cold(&mut keys, self.cold));
         match (keys.swarm_share.map(sharing), &mut self.sharing) {

@@ -24,9 +24,14 @@ fn a_secret_survives_editors_and_shells_and_other_texts_are_refused_without_a_qu
     };
     let windows = format!("\u{feff}{}", text.replace('\n', "\r\n"));
     let wide = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
-    let latin = [b"\xa0", text.as_bytes()].concat();
-    for variant in [text.trim_end().into(), text.replace('\n', "\n    ").into(), windows.into(), wide, latin] {
+    let pasted = format!("\u{a0}{text}").into();
+    for variant in [text.trim_end().into(), text.replace('\n', "\n    ").into(), windows.into(), wide, pasted] {
         assert_eq!(read(variant).expect("read").to_text(), text);
+    }
+    let unmarked = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    for undecodable in [[b"\xa0", text.as_bytes()].concat(), unmarked] {
+        let error = anyhow::Error::from(read(undecodable).expect_err("refused"));
+        assert!(format!("{error:#}").ends_with("save the file as UTF-8"), "{error:#}");
     }
     let other = ClusterSecret::generate().expect("made");
     let mixed = text.replace(&secret.authority.key_pem(), &other.authority.key_pem());

@@ -2,6 +2,7 @@
 
 use core::time::Duration;
 use std::collections::BTreeMap;
+use std::time::UNIX_EPOCH;
 
 use blockraft_catalog::{Label, Reference, ReferenceChange, Reserved, Target};
 use blockraft_node::swarm::SwarmError;
@@ -10,9 +11,8 @@ use blockraft_node::{ClusterTime, Consistency, Node, ReferenceError};
 use libp2p::PeerId;
 use libp2p::identity::Keypair;
 use serde::{Deserialize, Serialize};
-use time::OffsetDateTime;
 
-use crate::names::record::{Record, Signed};
+use crate::names::record::{Record, Signed, validity};
 
 /// A restore raises the offset, so `backup/names.rs` in `blockraft-server` depends on these fields and their order.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -92,8 +92,9 @@ impl Binding {
 
     /// A record whose lifetime begins at `time`.
     pub(crate) fn sign(&self, current: Current, time: ClusterTime, key: &Keypair) -> Result<Signed, SwarmError> {
-        let end = OffsetDateTime::from_unix_timestamp_nanos(i128::from(time.expiry_after(self.lifetime())) * 1_000_000);
-        let end = end.map_err(|_| Failed.because("the record would expire after the year 9999: check the clocks"))?;
+        let end = UNIX_EPOCH.checked_add(Duration::from_millis(time.expiry_after(self.lifetime())));
+        let end = end.filter(|end| validity(*end).is_some());
+        let end = end.ok_or_else(|| Failed.because("the record would expire after the year 9999: check the clocks"))?;
         let record = Record { sequence: current.sequence, end, value: current.value, ttl: self.ttl() };
         let bytes = record.sign(key).ok_or_else(|| Failed.because("the key can't sign"))?;
         Ok(Signed { record, bytes })
@@ -165,7 +166,7 @@ mod tests {
             let (current, key) =
                 (Current { value: "/ipfs/bafkqaaa".to_owned(), sequence: 1 }, Keypair::generate_ed25519());
             let signed = binding.sign(current, ClusterTime::of_clock(Duration::from_secs(seconds)), &key);
-            signed.ok().map(|signed| signed.record.end.unix_timestamp())
+            signed.ok().map(|signed| signed.record.end.duration_since(UNIX_EPOCH).unwrap().as_secs())
         };
         assert_eq!([1_000, u64::MAX].map(end), [Some(1_060), None]);
     }

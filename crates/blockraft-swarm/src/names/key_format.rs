@@ -1,5 +1,6 @@
 //! The formats of private keys: libp2p's, and PEM.
 
+use blockraft_input::text;
 use blockraft_node::swarm::SwarmError;
 use blockraft_node::swarm::SwarmErrorKind::Invalid;
 use libp2p::identity::Keypair;
@@ -43,8 +44,8 @@ fn of_protobuf(bytes: &[u8]) -> Option<Vec<u8>> {
 }
 
 fn of_pem(bytes: &[u8]) -> Option<Vec<u8>> {
-    let text = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes).trim_ascii_start();
-    let pem = PrivateKeyDer::from_pem_slice(text).ok()?;
+    let text = text::decode(bytes).ok()?;
+    let pem = PrivateKeyDer::from_pem_slice(text.trim_start().as_bytes()).ok()?;
     let der = pem.secret_der();
     let fields = field(der, SEQUENCE)?;
     let (algorithm, der) = match pem {

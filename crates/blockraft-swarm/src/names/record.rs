@@ -1,20 +1,20 @@
 //! IPNS records: signing and validation. Kademlia validates nothing.
 
 use core::time::Duration;
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use blockraft_graph::dag_cbor;
 use blockraft_graph::value::{Map, Value};
+use blockraft_input::date;
 use libp2p::PeerId;
 use libp2p::identity::{Keypair, PublicKey};
 use prost::Message;
-use time::OffsetDateTime;
-use time::format_description::well_known::Rfc3339;
 
 /// The content of a record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Record {
     pub(crate) sequence: u64,
-    pub(crate) end: OffsetDateTime,
+    pub(crate) end: SystemTime,
     pub(crate) value: String,
     pub(crate) ttl: Duration,
 }
@@ -52,7 +52,8 @@ struct Envelope {
 
 impl Record {
     pub(crate) fn sign(&self, key: &Keypair) -> Option<Vec<u8>> {
-        let (value, validity) = (self.value.clone().into_bytes(), self.end.format(&Rfc3339).ok()?.into_bytes());
+        let value = self.value.clone().into_bytes();
+        let validity = validity(self.end)?.into_bytes();
         let ttl = u64::try_from(self.ttl.as_nanos()).ok()?;
         let fields = [
             ("TTL", Value::Integer(ttl.into())),
@@ -80,7 +81,7 @@ impl Record {
     }
 
     /// The content of a record that the key of `name` has signed, and that hasn't ended.
-    pub(crate) fn validate(name: PeerId, bytes: &[u8], now: OffsetDateTime) -> Option<Self> {
+    pub(crate) fn validate(name: PeerId, bytes: &[u8], now: SystemTime) -> Option<Self> {
         let envelope = Envelope::decode(Some(bytes).filter(|bytes| bytes.len() <= BYTES_MAX)?).ok()?;
         let key = match &envelope.public_key {
             Some(key) => PublicKey::try_decode_protobuf(key).ok().filter(|key| key.to_peer_id() == name)?,
@@ -98,9 +99,10 @@ impl Record {
             Value::Bytes(bytes) if old.as_ref().is_none_or(|old| old == bytes) => String::from_utf8(bytes.clone()).ok(),
             _ => None,
         };
+        let end = date::parse_rfc3339(&text("Validity", &envelope.validity)?)?;
         let record = Self {
             sequence: number("Sequence", envelope.sequence)?,
-            end: OffsetDateTime::parse(&text("Validity", &envelope.validity)?, &Rfc3339).ok()?,
+            end: UNIX_EPOCH.checked_add(Duration::from_nanos_u128(end.try_into().ok()?))?,
             value: text("Value", &envelope.value)?,
             ttl: Duration::from_nanos(number("TTL", envelope.ttl)?),
         };
@@ -109,19 +111,24 @@ impl Record {
 
     /// The TTL, or the time until the record's end if that is shorter.
     pub(crate) fn ttl_left(&self) -> Duration {
-        self.ttl.min((self.end - OffsetDateTime::now_utc()).try_into().unwrap_or_default())
+        self.ttl.min(self.end.duration_since(SystemTime::now()).unwrap_or_default())
     }
 }
 
 impl Signed {
     pub(crate) fn validate(name: PeerId, bytes: &[u8]) -> Option<Self> {
-        Record::validate(name, bytes, OffsetDateTime::now_utc()).map(|record| Self { record, bytes: bytes.to_vec() })
+        Record::validate(name, bytes, SystemTime::now()).map(|record| Self { record, bytes: bytes.to_vec() })
     }
 
     /// The higher sequence wins, and then the later end.
     pub(crate) fn best(records: impl IntoIterator<Item = Self>) -> Option<Self> {
         records.into_iter().max_by_key(|signed| (signed.record.sequence, signed.record.end))
     }
+}
+
+/// The text for the end of a record. There is none before 1970 or after the year 9999.
+pub(crate) fn validity(end: SystemTime) -> Option<String> {
+    date::rfc3339(end.duration_since(UNIX_EPOCH).ok()?.as_nanos().try_into().ok()?)
 }
 
 /// The key of a name's records in the DHT.

@@ -1,6 +1,7 @@
 //! A server of a DHT: libp2p's Kademlia. Like Kubo, it silently keeps the better IPNS record.
 
 use std::sync::Arc;
+use std::time::SystemTime;
 
 use blockraft_blocks::Cid;
 use blockraft_node::swarm::SwarmConfig;
@@ -10,7 +11,6 @@ use libp2p::kad::store::{MemoryStore, RecordStore};
 use libp2p::kad::{self, RecordKey};
 use libp2p::swarm::SwarmEvent;
 use libp2p::{PeerId, StreamProtocol, Swarm};
-use time::OffsetDateTime;
 use tokio::sync::{Barrier, mpsc, oneshot};
 
 use crate::address::PeerAddress;
@@ -117,8 +117,7 @@ fn store(store: &mut MemoryStore, request: kad::InboundRequest) {
         kad::InboundRequest::AddProvider { record: Some(record) } => store.add_provider(record).unwrap(),
         kad::InboundRequest::PutRecord { record: Some(new), .. } => {
             let name = PeerId::from_bytes(new.key.as_ref().strip_prefix(b"/ipns/").unwrap()).unwrap();
-            let rank =
-                |bytes| Record::validate(name, bytes, OffsetDateTime::now_utc()).map(|read| (read.sequence, read.end));
+            let rank = |bytes| Record::validate(name, bytes, SystemTime::now()).map(|read| (read.sequence, read.end));
             let old = store.get(&new.key).map(|old| old.value.clone()).unwrap_or_default();
             if rank(&old) < rank(&new.value) {
                 store.put(new).unwrap();

@@ -2,6 +2,7 @@
 
 use core::time::Duration;
 use std::os::unix::fs::FileExt;
+use std::time::SystemTime;
 
 use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_node::swarm::SwarmConfig;
@@ -11,7 +12,6 @@ use futures::FutureExt;
 use libp2p::PeerId;
 use libp2p::identity::Keypair;
 use prost::Message as _;
-use time::OffsetDateTime;
 
 use crate::address::{PeerAddress, Route, ipns_name, is_supported, parse_id};
 use crate::bitswap::ledger::Ledger;
@@ -88,11 +88,11 @@ fn mutated_ipns_records_never_verify_with_other_content() {
     // With Ed25519 the name holds the key, and with RSA the record does.
     let samples = [OF_KUBO[0], OF_KUBO[1]].map(|(_, name, bytes)| {
         let name = parse_id(name.trim()).unwrap();
-        (name, bytes, Record::validate(name, bytes, OffsetDateTime::UNIX_EPOCH).unwrap())
+        (name, bytes, Record::validate(name, bytes, SystemTime::UNIX_EPOCH).unwrap())
     });
     check_parser(&samples.each_ref().map(|(_, bytes, _)| bytes), |bytes| {
         let (name, _, original) = &samples[usize::from(600 < bytes.len())];
-        let record = Record::validate(*name, bytes, OffsetDateTime::UNIX_EPOCH);
+        let record = Record::validate(*name, bytes, SystemTime::UNIX_EPOCH);
         record.inspect(|record| assert_eq!(record, original)).is_some()
     });
 }
@@ -102,7 +102,7 @@ fn mutated_ipns_records_never_verify_with_other_content() {
 fn mutated_ipns_data_with_a_valid_signature_is_refused_or_unexpired() {
     let sample = b"\xa5cTTL\x1b\0\0\0\x14\xf4\x6b\x04\0eValueN/ipfs/bafkqaaahSequence\x07\
         hValidityX\x1b2999-12-31T23:59:59.5+01:00lValidityType\0";
-    let (key, name, now) = (key(), peer(), OffsetDateTime::now_utc());
+    let (key, name, now) = (key(), peer(), SystemTime::now());
     check_parser(&[sample], |data| {
         let mut bytes = Vec::new();
         prost::encoding::bytes::encode(8, &key.sign(&[b"ipns-signature:", data].concat()).unwrap(), &mut bytes);

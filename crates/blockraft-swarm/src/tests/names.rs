@@ -4,6 +4,7 @@ use core::time::Duration;
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
 use std::sync::Arc;
+use std::time::SystemTime;
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::{Label, ReferenceChange, Target};
@@ -15,7 +16,6 @@ use libp2p::identity::Keypair;
 use libp2p::kad;
 use libp2p::kad::store::RecordStore;
 use parking_lot::Mutex;
-use time::OffsetDateTime;
 use tokio::sync::Barrier;
 use tokio::time::sleep;
 
@@ -39,7 +39,7 @@ async fn set(node: &Node, cid: Cid) -> String {
 
 /// Stores a record under the name of `key`, signed by `signer`.
 async fn plant(dht: &DhtServer, key: &Keypair, signer: &Keypair, sequence: u64, value: &str) {
-    let (end, ttl) = (OffsetDateTime::now_utc() + Duration::from_secs(3_600), Duration::from_secs(3_600));
+    let (end, ttl) = (SystemTime::now() + Duration::from_secs(3_600), Duration::from_secs(3_600));
     let signed = Record { sequence, end, value: value.to_owned(), ttl }.sign(signer).unwrap();
     let record = kad::Record::new(dht_key(key.public().to_peer_id()), signed);
     dht.with(|store| store.put(record)).await.unwrap();
@@ -219,7 +219,7 @@ async fn a_member_takes_a_peer_id_of_any_type_and_keeps_its_former_key() {
 async fn a_name_travels_through_a_router_beside_a_silent_and_a_lying_one() {
     let (key, media) = (Keypair::generate_ed25519(), "application/vnd.ipfs.ipns-record");
     let (id, ttl) = (key.public().to_peer_id(), Duration::from_secs(3_600));
-    let old = |sequence| Record { sequence, end: OffsetDateTime::now_utc() + ttl, value: "/ipfs/bafkqaaa".into(), ttl };
+    let old = |sequence| Record { sequence, end: SystemTime::now() + ttl, value: "/ipfs/bafkqaaa".into(), ttl };
     let kept = Mutex::new(Signed::validate(id, &old(ABOVE_CLOCK).sign(&key).unwrap()).unwrap());
     let honest = WebServer::start(move |request| {
         let mut kept = kept.lock();
@@ -243,8 +243,7 @@ async fn a_router_with_an_old_record_turns_no_name_back() {
     let key = Keypair::generate_ed25519();
     let (name, sequences) = (ipns_name(key.public().to_peer_id()), Mutex::new([2, 1, 3, 1].into_iter()));
     let router = WebServer::start(move |_| {
-        let (sequence, end) =
-            (sequences.lock().next().unwrap(), OffsetDateTime::now_utc() + Duration::from_secs(3_600));
+        let (sequence, end) = (sequences.lock().next().unwrap(), SystemTime::now() + Duration::from_secs(3_600));
         let record = Record { sequence, end, value: format!("/ipfs/bafkqaaa/{sequence}"), ttl: Duration::ZERO };
         Reply::ok("application/vnd.ipfs.ipns-record", record.sign(&key).unwrap())
     })
@@ -259,7 +258,7 @@ async fn a_router_with_an_old_record_turns_no_name_back() {
 #[tokio::test(flavor = "multi_thread")]
 async fn readers_of_one_name_share_a_lookup() {
     let (key, ttl) = (Keypair::generate_ed25519(), Duration::from_secs(3_600));
-    let record = Record { sequence: 1, end: OffsetDateTime::now_utc() + ttl, value: "/ipfs/bafkqaaa".into(), ttl };
+    let record = Record { sequence: 1, end: SystemTime::now() + ttl, value: "/ipfs/bafkqaaa".into(), ttl };
     let router = WebServer::always(Reply::ok("application/vnd.ipfs.ipns-record", record.sign(&key).unwrap())).await;
     let reader = Member::new(|config| config.routers = vec![router.url()]).await;
     let name = ipns_name(key.public().to_peer_id());
@@ -287,7 +286,7 @@ async fn a_silent_router_delays_no_domain() {
 async fn a_look_up_waits_briefly_for_a_better_record_and_not_for_a_silent_router() {
     let after = async |milliseconds| {
         sleep(Duration::from_millis(milliseconds)).await;
-        let (end, ttl) = (OffsetDateTime::UNIX_EPOCH, Duration::ZERO);
+        let (end, ttl) = (SystemTime::UNIX_EPOCH, Duration::ZERO);
         Ok(vec![Signed {
             record: Record { sequence: milliseconds, end, value: String::new(), ttl },
             bytes: Vec::new(),

@@ -2,9 +2,9 @@
 //! OpenSSL has converted two of the keys to `secp256k1.pem` and `rsa-pkcs1.pem`.
 
 use core::time::Duration;
+use std::time::SystemTime;
 
 use libp2p::identity::{KeyType, Keypair};
-use time::OffsetDateTime;
 
 use crate::address::{PeerAddress, ipns_name, parse_id, parse_list};
 use crate::names::key_format::{decode, ipns_name_of};
@@ -21,7 +21,7 @@ pub(super) const OF_KUBO: [(&[u8], &str, &[u8]); 4] = [
     (include_bytes!("kubo/ecdsa.key"), include_str!("kubo/ecdsa.name"), include_bytes!("kubo/ecdsa.record")),
 ];
 
-const NOW: OffsetDateTime = OffsetDateTime::UNIX_EPOCH;
+const NOW: SystemTime = SystemTime::UNIX_EPOCH;
 
 #[test]
 fn keys_and_records_of_kubo_are_read_and_signed_alike() {

@@ -28,7 +28,8 @@ fn a_file_works_as_people_write_it() {
 #[test]
 fn a_file_works_as_other_tools_save_it() {
     let text = "aws_region = eu-1\rAWS_CREDENTIAL_EXPIRATION=2030-01-01T00:00:00Z";
-    for bytes in [[b"# cl\xe9s\n", text.as_bytes()].concat(), text.encode_utf16().flat_map(u16::to_le_bytes).collect()]
+    for bytes in
+        [text.as_bytes().to_vec(), format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect()]
     {
         assert_eq!(read(bytes).unwrap().over("AWS_REGION", |_| None).unwrap(), "eu-1");
     }

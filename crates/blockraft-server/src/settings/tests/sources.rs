@@ -47,7 +47,7 @@ fn units_and_encodings_leave_the_meaning_unchanged() {
     assert_eq!(read("", &units).unwrap(), plain);
     let text = units.map(|(key, value)| format!("{key} = {value}\r\n")).concat() + "log_bytes_max = 3";
     let utf16 = format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect();
-    for file in [utf16, [b"# cl\xe9s\n", text.as_bytes()].concat()] {
+    for file in [utf16, format!("# clés\n{text}").into_bytes()] {
         let loaded = load(file, &[("BLOCK_BYTES_MAX", "\"\"\r")]).unwrap();
         assert_eq!((loaded.settings, loaded.beside), plain);
     }

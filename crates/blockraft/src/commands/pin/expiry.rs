@@ -63,7 +63,7 @@ fn parse_at(text: &str, now: Duration) -> Result<Expiry, String> {
     if text.trim().eq_ignore_ascii_case("never") {
         return Ok(Expiry::Never);
     }
-    let (time, lifetime) = match (date::parse(text), duration::parse_lifetime(text)) {
+    let (time, lifetime) = match (date::parse(text), duration::parse(text)) {
         (Ok((seconds, nanoseconds)), _) => (Duration::new(u64::try_from(seconds).unwrap_or(0), nanoseconds), None),
         // A number alone may mean a year, days or a Unix time.
         (_, Ok(span)) if text.trim().ends_with(char::is_alphabetic) => (now.saturating_add(span), Some(span)),
@@ -119,7 +119,7 @@ mod tests {
         assert_eq!(["2030", "0s", "1970-01-01", "1969-01-01", "", "9999999d"].map(parse), [None; 6]);
         assert_eq!(parse("1d5m"), Some(Expiry::After(Duration::from_secs(86_700))));
         for (text, advice) in
-            [("5m7d", "larger units first"), ("6M", "minutes or months"), ("3 months", "180d"), ("1y", "180d")]
+            [("5m7d", "larger units first"), ("6M", "m for minutes"), ("3 months", "180d"), ("1y", "180d")]
         {
             assert!(parse_at(text, Duration::ZERO).unwrap_err().contains(advice), "{text}");
         }

@@ -31,13 +31,26 @@ fn each_layout_and_encoding_gives_the_same_pins() {
         ("d", Kind::Recursive, None),
         ("e", Kind::Shard, None),
     ];
-    for text in [lines.join("\n"), format!("\u{feff}{}", lines.join("\r\n")), array.to_string(), format!("{array:#}")] {
-        let [little, big] = [u16::to_le_bytes, u16::to_be_bytes].map(|to| text.encode_utf16().flat_map(to).collect());
-        for pins in [text.into_bytes(), little, big].map(pins) {
+    for text in [lines.join("\n"), lines.join("\r\n"), array.to_string(), format!("{array:#}")] {
+        let marked = format!("\u{feff}{text}");
+        let [little, big] = [u16::to_le_bytes, u16::to_be_bytes].map(|to| marked.encode_utf16().flat_map(to).collect());
+        for pins in [text.into_bytes(), marked.into_bytes(), little, big].map(pins) {
             assert_eq!(pins.iter().map(|pin| (pin.cid.as_str(), pin.kind, pin.expires)).collect::<Vec<_>>(), expected);
             assert!(pins[0].name == name && pins.iter().all(|pin| pin.flaw.is_none()), "{pins:?}");
         }
     }
+}
+
+#[test]
+fn invalid_bytes_never_change_a_name() {
+    let start = "\u{feff}\n{\"cid\":\"a\",\"name\":\"";
+    let units = start.encode_utf16().chain([0xd800]).chain("\"}".encode_utf16());
+    let utf16: Vec<u8> = units.flat_map(u16::to_le_bytes).collect();
+    assert!(JsonObjects::new(&utf16[..]).unwrap().next().unwrap_err().to_string().starts_with("line 2 "));
+
+    let latin1 = [start.as_bytes(), b"\xe9\"}"].concat();
+    let (_, object) = JsonObjects::new(&latin1[..]).unwrap().next().unwrap().unwrap();
+    assert!(object.contains(&0xe9) && serde_json::from_slice::<Value>(&object).is_err());
 }
 
 #[test]
@@ -125,7 +138,7 @@ fn each_field_is_kept_or_named() {
 #[test]
 fn mutated_pinsets_are_cut_into_the_objects_of_a_valid_array() {
     let array = json!([{ "cid": "a", "name": "ä🦀 }\"{\\" }, { "cid": { "/": "b" }, "metadata": {} }]);
-    let utf16 = array.to_string().encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let utf16 = format!("\u{feff}{array}").encode_utf16().flat_map(u16::to_le_bytes).collect();
     check_parser(&[array.to_string().into_bytes(), format!("{array:#}").into_bytes(), utf16], |bytes| {
         let (mut objects, mut texts) = (JsonObjects::new(bytes).unwrap(), Vec::new());
         while let Ok(Some((_, text))) = objects.next() {
