@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use blockraft_blocks::{Block, HashCode, Multihash};
 use bytes::Bytes;
+use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
@@ -72,22 +73,13 @@ pub fn length(generator: &mut impl RngExt) -> usize {
 /// The key of a block in a history.
 #[must_use]
 pub fn key(multihash: &Multihash) -> Key {
-    use core::fmt::Write as _;
-    multihash.as_bytes().iter().fold(String::new(), |mut text, byte| {
-        write!(text, "{byte:02x}").expect("a string takes any text");
-        text
-    })
+    HEXLOWER.encode(multihash.as_bytes())
 }
 
 /// The multihash of a key in a history, or `None` if the key is invalid.
 #[must_use]
 pub fn multihash(key: &Key) -> Option<Multihash> {
-    let digits = key.as_bytes();
-    let bytes: Option<Vec<u8>> = digits
-        .chunks(2)
-        .map(|pair| u8::from_str_radix(core::str::from_utf8(pair).ok().filter(|pair| pair.len() == 2)?, 16).ok())
-        .collect();
-    Multihash::from_bytes(&bytes?).ok()
+    Multihash::from_bytes(&HEXLOWER_PERMISSIVE.decode(key.as_bytes()).ok()?).ok()
 }
 
 /// Shorter random blocks may be equal by chance.

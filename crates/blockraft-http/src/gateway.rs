@@ -3,7 +3,7 @@
 mod asked;
 mod block;
 mod car;
-mod conditions;
+pub(crate) mod conditions;
 mod content;
 mod entity;
 pub(crate) mod fallback;

@@ -8,7 +8,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use blockraft_blocks::{HashCode, Multihash};
 
-use crate::gateway::headers::is_known;
+use crate::gateway::conditions::is_known;
 use crate::served::Served;
 
 /// Routes without secrets: browsers show the page before the user gives a token.

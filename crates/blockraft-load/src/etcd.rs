@@ -1,7 +1,7 @@
-//! An etcd client for puts, gets and deletes: gRPC over HTTP/2, with a minimal protobuf codec.
+//! An etcd client for puts, gets and deletes: gRPC over HTTP/2.
 //!
-//! One connection carries many concurrent requests, as in etcd's own clients. Messages with two fields need no
-//! generated code.
+//! One connection carries many concurrent requests, as in etcd's own clients. A request is framed by hand, so
+//! that its value is sent without a copy.
 
 use std::net::SocketAddr;
 
@@ -10,9 +10,10 @@ use blockraft_blocks::{Block, Multihash};
 use bytes::{Bytes, BytesMut};
 use h2::client::SendRequest;
 use http::{HeaderMap, Request};
+use prost::Message;
 use tokio::net::TcpStream;
 
-use crate::protobuf;
+use crate::protobuf::{DeleteRangeResponse, RangeResponse};
 
 /// A connection to one member, shared by all clones.
 #[derive(Clone, Debug)]
@@ -54,9 +55,7 @@ impl Etcd {
     /// etcd refused, or the answer was lost or invalid.
     pub async fn get(&self, multihash: &Multihash) -> Result<Option<Bytes>> {
         let answer = self.call("Range", head(multihash.as_bytes(), None), Bytes::new()).await?;
-        let Some(pair) = protobuf::bytes(&answer, RANGE_PAIRS)? else { return Ok(None) };
-        // Protobuf omits an empty value.
-        Ok(Some(protobuf::bytes(&pair, PAIR_VALUE)?.unwrap_or_default()))
+        Ok(RangeResponse::decode(answer)?.pairs.pop().map(|pair| pair.value))
     }
 
     /// Deletes the value under a multihash, and returns whether a value was present.
@@ -65,7 +64,7 @@ impl Etcd {
     /// etcd refused, or the answer was lost or invalid.
     pub async fn delete(&self, multihash: &Multihash) -> Result<bool> {
         let answer = self.call("DeleteRange", head(multihash.as_bytes(), None), Bytes::new()).await?;
-        Ok(protobuf::number(&answer, DELETE_COUNT)?.is_some_and(|count| 0 < count))
+        Ok(DeleteRangeResponse::decode(answer)?.deleted > 0)
     }
 
     /// Sends `head` and then `value` to a method of etcd's `KV`, and returns the message in the answer.
@@ -128,11 +127,6 @@ const PREFIX_BYTES: usize = 5;
 
 /// Enough for an answer with the largest block of a load.
 const WINDOW_BYTES: u32 = 4 << 20;
-
-/// Fields of etcd's answers: the pairs of `RangeResponse`, the value of a pair, the count of `DeleteRangeResponse`.
-const RANGE_PAIRS: u64 = 2;
-const PAIR_VALUE: u64 = 5;
-const DELETE_COUNT: u64 = 2;
 
 /// Tags of fields 1 and 2, both length-delimited.
 const KEY_FIELD: u8 = 0x0a;

@@ -1,6 +1,5 @@
 //! Measures one kind of operation under full load: throughput, latencies and gaps.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -12,6 +11,7 @@ use blockraft_history::gaps::Gaps;
 use blockraft_history::report::Event;
 use blockraft_history::workload::GAP_NS_MIN;
 use futures::future::try_join_all;
+use hdrhistogram::Histogram;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
@@ -180,7 +180,7 @@ async fn work_on(connection: Connection, number: u32, options: LoadOptions, cloc
 
 async fn watch(mut acknowledgements: mpsc::Receiver<Acknowledgement>, clock: Clock, block_bytes: u64) -> Took {
     let mut gaps = Gaps::of_at_least(GAP_NS_MIN);
-    let mut took = Took::default();
+    let mut took = Took::new();
     let mut told_ns = 0;
     while let Some(Acknowledgement { client, invoked_ns, returned_ns }) = acknowledgements.recv().await {
         took.add(invoked_ns, returned_ns);
@@ -189,46 +189,43 @@ async fn watch(mut acknowledgements: mpsc::Receiver<Acknowledgement>, clock: Clo
         }
         if told_ns + PROGRESS_NS < returned_ns {
             told_ns = returned_ns;
-            Event::Progress { blocks: took.count, bytes: took.count * block_bytes }.tell();
+            Event::Progress { blocks: took.count(), bytes: took.count() * block_bytes }.tell();
         }
     }
     took
 }
 
-/// A histogram of latencies in steps of 10 %, small even for millions of operations.
-#[derive(Clone, Debug, Default)]
+/// The latencies of the acknowledged operations.
+#[derive(Clone, Debug)]
 struct Took {
-    count: u64,
     last_ns: u64,
-    steps: BTreeMap<u32, u64>,
+    microseconds: Histogram<u64>,
 }
 
 impl Took {
+    fn new() -> Self {
+        Self { last_ns: 0, microseconds: Histogram::new_with_max(u64::MAX / 1_000, 3).expect("3 digits are allowed") }
+    }
+
     fn add(&mut self, invoked_ns: u64, returned_ns: u64) {
-        self.count += 1;
         self.last_ns = self.last_ns.max(returned_ns);
-        let took_us = returned_ns.saturating_sub(invoked_ns) / 1_000;
-        *self.steps.entry(step(took_us)).or_default() += 1;
+        self.microseconds.saturating_record(returned_ns.saturating_sub(invoked_ns) / 1_000);
+    }
+
+    fn count(&self) -> u64 {
+        self.microseconds.len()
     }
 
     /// The latency within which this share of the operations ended, in milliseconds.
     fn quantile_ms(&self, share: f64) -> f64 {
-        let wanted = (self.count as f64 * share).ceil() as u64;
-        let mut seen = 0;
-        for (step, count) in &self.steps {
-            seen += count;
-            if wanted <= seen {
-                return 1.1_f64.powi(*step as i32) / 1_000.0;
-            }
-        }
-        0.0
+        self.microseconds.value_at_quantile(share) as f64 / 1_000.0
     }
 
     fn tell(&self, block_bytes: u64) {
         let seconds = self.last_ns as f64 / 1e9;
-        measured("acknowledged blocks", self.count as f64, "blocks");
-        measured("throughput", self.count as f64 / seconds.max(1e-9), "blocks/s");
-        measured("payload throughput", (self.count * block_bytes) as f64 / seconds.max(1e-9) / 1e6, "MB/s");
+        measured("acknowledged blocks", self.count() as f64, "blocks");
+        measured("throughput", self.count() as f64 / seconds.max(1e-9), "blocks/s");
+        measured("payload throughput", (self.count() * block_bytes) as f64 / seconds.max(1e-9) / 1e6, "MB/s");
         measured("median latency", self.quantile_ms(0.5), "ms");
         measured("latency of 99 %", self.quantile_ms(0.99), "ms");
     }
@@ -236,11 +233,6 @@ impl Took {
 
 fn measured(name: &str, value: f64, unit: &str) {
     Event::Measured { name: name.to_owned(), value, unit: unit.to_owned() }.tell();
-}
-
-/// The number of the histogram step that holds `took_us` microseconds.
-fn step(took_us: u64) -> u32 {
-    (took_us.max(1) as f64).log(1.1).ceil() as u32
 }
 
 /// The maximum number of connections of a load.
@@ -265,15 +257,15 @@ mod tests {
     use super::Took;
 
     #[test]
-    fn quantiles_are_within_a_tenth() {
-        let mut took = Took::default();
+    fn quantiles_are_within_a_thousandth() {
+        let mut took = Took::new();
         for ms in 1..=100_u64 {
             took.add(0, ms * 1_000_000);
         }
         let median = took.quantile_ms(0.5);
-        assert!((50.0..=55.1).contains(&median), "{median}");
+        assert!((50.0..=50.05).contains(&median), "{median}");
         let most = took.quantile_ms(0.99);
-        assert!((99.0..=109.0).contains(&most), "{most}");
-        assert_eq!(Took::default().quantile_ms(0.5), 0.0);
+        assert!((99.0..=99.1).contains(&most), "{most}");
+        assert_eq!(Took::new().quantile_ms(0.5), 0.0);
     }
 }

@@ -1,73 +1,38 @@
-//! A minimal protobuf decoder that finds one field of a message.
+//! The fields of etcd's responses that the load generator reads.
 
-use anyhow::{Context, Result, bail};
 use bytes::Bytes;
+use prost::Message;
 
-/// The content of the first length-delimited field with this number, or `None`.
-pub(crate) fn bytes(message: &Bytes, field: u64) -> Result<Option<Bytes>> {
-    Ok(find(message, field)?.and_then(|value| if let Value::Bytes(bytes) = value { Some(bytes) } else { None }))
+#[derive(Message)]
+pub(crate) struct RangeResponse {
+    #[prost(message, repeated, tag = "2")]
+    pub(crate) pairs: Vec<KeyValue>,
 }
 
-/// The value of the first numeric field with this number, or `None`.
-pub(crate) fn number(message: &Bytes, field: u64) -> Result<Option<u64>> {
-    Ok(find(message, field)?.and_then(|value| if let Value::Number(number) = value { Some(number) } else { None }))
+#[derive(Message)]
+pub(crate) struct KeyValue {
+    #[prost(bytes = "bytes", tag = "5")]
+    pub(crate) value: Bytes,
 }
 
-enum Value {
-    Number(u64),
-    Bytes(Bytes),
+#[derive(Message)]
+pub(crate) struct DeleteRangeResponse {
+    #[prost(int64, tag = "2")]
+    pub(crate) deleted: i64,
 }
-
-fn find(message: &Bytes, wanted: u64) -> Result<Option<Value>> {
-    let mut rest = message.as_ref();
-    while !rest.is_empty() {
-        let (tag, behind) = varint(rest)?;
-        let (value, behind) = match tag & 7 {
-            0 => {
-                let (number, behind) = varint(behind)?;
-                (Value::Number(number), behind)
-            }
-            2 => {
-                let (length, behind) = varint(behind)?;
-                let content = usize::try_from(length).ok().and_then(|length| behind.split_at_checked(length));
-                let (content, behind) = content.context(CUT)?;
-                (Value::Bytes(message.slice_ref(content)), behind)
-            }
-            kind => bail!("etcd's messages have no fields of kind {kind}"),
-        };
-        if tag >> 3 == wanted {
-            return Ok(Some(value));
-        }
-        rest = behind;
-    }
-    Ok(None)
-}
-
-fn varint(bytes: &[u8]) -> Result<(u64, &[u8])> {
-    unsigned_varint::decode::u64(bytes).context(CUT)
-}
-
-const CUT: &str = "a message of etcd ends too early";
 
 #[cfg(test)]
 mod tests {
-    use bytes::Bytes;
+    use prost::Message;
 
-    use super::{bytes, number};
-
-    #[test]
-    fn a_field_is_found_behind_others() {
-        // Field 1: two bytes; field 3: 300; field 2: one byte.
-        let message = Bytes::from_static(&[0x0a, 2, 7, 7, 0x18, 0xac, 0x02, 0x12, 1, 9]);
-        assert_eq!(bytes(&message, 2).unwrap().as_deref(), Some([9].as_slice()));
-        assert_eq!(number(&message, 3).unwrap(), Some(300));
-        assert_eq!(number(&message, 4).unwrap(), None);
-    }
+    use super::{DeleteRangeResponse, RangeResponse};
 
     #[test]
-    fn a_message_that_is_cut_is_an_error() {
-        for cut in [&[0x0a, 2, 7][..], &[0x0a], &[0x18, 0xac], &[0x0d, 1, 2, 3, 4]] {
-            assert!(bytes(&Bytes::copy_from_slice(cut), 5).is_err(), "{cut:?}");
-        }
+    fn the_fields_have_the_numbers_of_etcd() {
+        // A header, and a pair with a key and a value.
+        let range = [0x0a, 2, 0x08, 7, 0x12, 6, 0x0a, 1, b'k', 0x2a, 1, 9];
+        assert_eq!(RangeResponse::decode(&range[..]).unwrap().pairs[0].value[..], [9]);
+        assert!(RangeResponse::decode(&range[..11]).is_err());
+        assert_eq!(DeleteRangeResponse::decode(&[0x0a, 0, 0x10, 0xac, 0x02][..]).unwrap().deleted, 300);
     }
 }

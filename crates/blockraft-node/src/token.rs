@@ -8,6 +8,7 @@ use core::str::FromStr;
 
 use blockraft_blocks::{HashCode, Multihash};
 use blockraft_catalog::{ForeignRecord, Label, Owner, Reserved, Target};
+use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use subtle::ConstantTimeEq;
 use thiserror::Error;
@@ -223,7 +224,7 @@ pub fn is_owned(text: &str) -> bool {
 }
 
 fn digits(secret: [u8; 32]) -> String {
-    secret.iter().map(|byte| format!("{byte:02x}")).collect()
+    HEXLOWER.encode(&secret)
 }
 
 fn hash(secret: &str) -> [u8; 32] {

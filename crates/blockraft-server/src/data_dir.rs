@@ -73,6 +73,7 @@ use blockraft_log_rocksdb::RocksLog;
 use blockraft_transport_quic::pki::files::{self, ReadSecretError, read_secret, write_secret};
 use blockraft_transport_quic::{Credentials, ResetKey};
 use blockraft_types::{ClusterId, Incarnation, Membership, NodeId};
+use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
@@ -248,7 +249,7 @@ impl DataDir {
         secret("ca.pem", credentials.authority_pem.as_bytes())?;
         secret(NODE_CERTIFICATE, credentials.certificate_pem.as_bytes())?;
         secret(NODE_KEY, credentials.key_pem.as_bytes())?;
-        secret("reset.key", reset_key.map(|byte| format!("{byte:02x}")).concat().as_bytes())?;
+        secret("reset.key", HEXLOWER.encode(&reset_key).as_bytes())?;
         secret("LOCK", b"")?;
         let log = path.join("log");
         RocksLog::format(&log).map_err(|source| DataDirError::Format { path: log, source: Box::new(source) })?;
@@ -507,15 +508,7 @@ struct Version {
 }
 
 fn parse_reset_key(text: &str) -> Option<ResetKey> {
-    let digits = text.trim();
-    if digits.len() != 128 || !digits.bytes().all(|digit| digit.is_ascii_hexdigit()) {
-        return None;
-    }
-    let mut key = [0; 64];
-    for (byte, at) in key.iter_mut().zip((0..128).step_by(2)) {
-        *byte = u8::from_str_radix(digits.get(at..at + 2)?, 16).ok()?;
-    }
-    Some(ResetKey::from_bytes(key))
+    HEXLOWER_PERMISSIVE.decode(text.trim().as_bytes()).ok()?.try_into().ok().map(ResetKey::from_bytes)
 }
 
 /// Serializes ids as hexadecimal digits.

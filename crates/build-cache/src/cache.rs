@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use blockraft_raft::{ErrorKind, RaftNode};
 use blockraft_raft_blocks::{BlockError, BlocksWithState, Bytes, CidStore, State, StateNode, cid_of};
+use data_encoding::HEXLOWER;
 use futures::stream::{self, Stream, StreamExt};
 use ring::digest::{Context, SHA256};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
@@ -51,7 +52,7 @@ impl<S: CidStore> Cache<S> {
             hash.update(&chunk);
             self.continue_upload(Command::Append { object, index }, Some(chunk)).await?;
         }
-        let hash = String::from_iter(hash.finish().as_ref().iter().map(|byte| format!("{byte:02x}")));
+        let hash = HEXLOWER.encode(hash.finish().as_ref());
         if name.strip_prefix("cas/").is_some_and(|expected| expected != hash) {
             return Err(Error::WrongHash(hash));
         }

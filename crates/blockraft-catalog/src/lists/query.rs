@@ -2,6 +2,7 @@
 
 use core::fmt;
 
+use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use serde::{Deserialize, Serialize};
 
 use crate::lists::entry::Entry;
@@ -92,13 +93,12 @@ impl PinPlace {
     /// Reads the text of a place.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
-        let byte = |digits| u8::from_str_radix(str::from_utf8(digits).ok()?, 16).ok();
-        decode(&text.as_bytes().chunks(2).map(byte).collect::<Option<Vec<u8>>>()?).ok().map(Self)
+        decode(&HEXLOWER_PERMISSIVE.decode(text.as_bytes()).ok()?).ok().map(Self)
     }
 }
 
 impl fmt::Display for PinPlace {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        encode(&self.0).iter().try_for_each(|byte| write!(f, "{byte:02x}"))
+        f.write_str(&HEXLOWER.encode(&encode(&self.0)))
     }
 }

@@ -3,6 +3,7 @@
 use blockraft_blocks::{Cid, CidTarget, Codec, HashCode, Multihash};
 use blockraft_graph::dag_jose;
 use multibase::Base;
+use unsigned_varint::encode;
 
 pub(super) enum Subject {
     /// The multihash and codec of a CID.
@@ -74,22 +75,12 @@ pub(super) fn is_empty_content(cid: &Cid) -> bool {
 fn multihash_of(cid: &Cid) -> Vec<u8> {
     match cid.target() {
         CidTarget::Stored(name) => name.as_bytes().to_vec(),
-        CidTarget::Inline(bytes) => [&[0][..], &varint(bytes.len() as u64), bytes].concat(),
+        CidTarget::Inline(bytes) => [&[0][..], encode::usize(bytes.len(), &mut encode::usize_buffer()), bytes].concat(),
     }
 }
 
 fn cid_bytes(codec: Codec, multihash: &[u8]) -> Vec<u8> {
-    [&[1][..], &varint(codec.0), multihash].concat()
-}
-
-fn varint(mut number: u64) -> Vec<u8> {
-    let mut bytes = Vec::new();
-    while 0x80 <= number {
-        bytes.push(number as u8 | 0x80);
-        number >>= 7;
-    }
-    bytes.push(number as u8);
-    bytes
+    [&[1][..], encode::u64(codec.0, &mut encode::u64_buffer()), multihash].concat()
 }
 
 /// The codecs that are tried for older lists.

@@ -2,17 +2,17 @@
 
 use std::time::SystemTime;
 
-use axum::http::{HeaderMap, HeaderName, StatusCode, header};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
+use headers::{ETag, Header, IfMatch, IfNoneMatch, IfRange};
 
-use crate::gateway::headers::{Headers, is_known};
+use crate::gateway::headers::Headers;
 
 /// The status in place of the content, if a condition of the request doesn't hold for the answer.
 pub(crate) fn unmet(request: &HeaderMap, answer: &Headers) -> Option<StatusCode> {
     let etag = answer.get(&header::ETAG).unwrap_or_default();
     let is_newer_than = |name| Some(date(request, name)? < modified(answer)?);
     let is_changed = if request.contains_key(header::IF_MATCH) {
-        let wanted = request.get_all(header::IF_MATCH).iter().filter_map(|value| value.to_str().ok());
-        !wanted.flat_map(|value| value.split(',')).any(|tag| tag.trim() == "*" || is_same(tag, etag))
+        !holds(request, etag, IfMatch::precondition_passes)
     } else {
         is_newer_than(header::IF_UNMODIFIED_SINCE) == Some(true)
     };
@@ -29,14 +29,26 @@ pub(crate) fn unmet(request: &HeaderMap, answer: &Headers) -> Option<StatusCode>
 
 /// Whether a part of the answer fits the parts that the client has.
 pub(crate) fn allows_range(request: &HeaderMap, answer: &Headers) -> bool {
-    let Some(version) = request.get(header::IF_RANGE) else { return true };
-    is_same(version.to_str().unwrap_or_default(), answer.get(&header::ETAG).unwrap_or_default())
+    let etag = answer.get(&header::ETAG).unwrap_or_default();
+    // `IfRange` would accept any later date, but RFC 9110 demands an equal one.
+    !request.contains_key(header::IF_RANGE)
+        || holds(request, etag, |wanted: &IfRange, etag| !wanted.is_modified(Some(etag), None))
         || date(request, header::IF_RANGE).is_some_and(|date| Some(date) == modified(answer))
 }
 
-/// The strong comparison.
-fn is_same(tag: &str, etag: &str) -> bool {
-    tag.trim() == etag && etag.starts_with('"')
+/// Whether the client has the version `etag` already.
+pub(crate) fn is_known(request: &HeaderMap, etag: &str) -> bool {
+    holds(request, etag, |known: &IfNoneMatch, etag| !known.precondition_passes(etag))
+}
+
+/// Compares the entity tags in a header of the request with `etag`.
+fn holds<H: Header>(request: &HeaderMap, etag: &str, compare: impl FnOnce(&H, &ETag) -> bool) -> bool {
+    let lists = request.get_all(H::name()).iter().filter_map(|value| value.to_str().ok());
+    // White space inside a tag is invalid, and makes the library panic in a debug build.
+    let tags = lists.flat_map(|list| list.split(',')).map(str::trim).filter(|tag| !tag.contains([' ', '\t']));
+    let tags: Vec<HeaderValue> = tags.filter_map(|tag| tag.parse().ok()).collect();
+    !tags.is_empty()
+        && H::decode(&mut tags.iter()).is_ok_and(|sent| etag.parse().is_ok_and(|etag| compare(&sent, &etag)))
 }
 
 fn date(request: &HeaderMap, name: HeaderName) -> Option<SystemTime> {

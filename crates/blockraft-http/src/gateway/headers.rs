@@ -107,13 +107,6 @@ pub(crate) fn disposition(treatment: &str, name: &str) -> String {
     disposition
 }
 
-/// Whether the client has the version `etag` already.
-pub(crate) fn is_known(headers: &HeaderMap, etag: &str) -> bool {
-    let strong = |tag: &str| tag.trim().trim_start_matches("W/").to_owned();
-    let known = headers.get_all(header::IF_NONE_MATCH).iter().filter_map(|value| value.to_str().ok());
-    known.flat_map(|value| value.split(',')).any(|tag| tag.trim() == "*" || strong(tag) == strong(etag))
-}
-
 const PATH: HeaderName = HeaderName::from_static("x-ipfs-path");
 const ROOTS: HeaderName = HeaderName::from_static("x-ipfs-roots");
 

@@ -10,7 +10,8 @@ use axum::response::{IntoResponse, Response};
 use blockraft_blocks::{Cid, Codec, HashCode, Multihash};
 use blockraft_graph::path::ContentPath;
 
-use crate::gateway::headers::{disposition, is_known};
+use crate::gateway::conditions::is_known;
+use crate::gateway::headers::disposition;
 use crate::gateway::named::{check_denylist, refusal, swarm_of};
 use crate::gateway::query::Query;
 use crate::gateway::refusal::Refusal;

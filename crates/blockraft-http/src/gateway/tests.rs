@@ -13,7 +13,7 @@ use tokio::sync::watch;
 
 use crate::bandwidth::Bandwidth;
 use crate::gateway::asked::Asked;
-use crate::gateway::conditions::unmet;
+use crate::gateway::conditions::{allows_range, unmet};
 use crate::gateway::headers::{Headers, disposition};
 use crate::gateway::media_type::{by_bytes, by_name};
 use crate::gateway::named::linked_domain;
@@ -60,6 +60,20 @@ fn mutated_ranges_lie_inside_the_file() {
         });
         statuses.contains(&StatusCode::PARTIAL_CONTENT)
     });
+}
+
+#[test]
+fn an_invalid_or_weak_entity_tag_is_not_the_same_version() {
+    let response = response_headers();
+    let sent = |text: String| headers(text.as_bytes()).unwrap();
+    for (tag, is_similar, is_same) in
+        [("\"a\"", true, true), ("W/\"a\"", true, false), ("\"a \"", false, false), ("a", false, false)]
+    {
+        let not_modified = is_similar.then_some(StatusCode::NOT_MODIFIED);
+        assert_eq!(unmet(&sent(format!("if-none-match: \"x y\", {tag}")), &response), not_modified, "{tag}");
+        assert_eq!(unmet(&sent(format!("if-match: {tag}")), &response).is_none(), is_same, "{tag}");
+        assert_eq!(allows_range(&sent(format!("if-range: {tag}")), &response), is_same, "{tag}");
+    }
 }
 
 #[test]

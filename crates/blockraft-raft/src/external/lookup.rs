@@ -1,11 +1,11 @@
 //! Finds the store of an application, and attaches it to its member.
 
-use core::fmt::Write;
 use core::time::Duration;
 use std::io;
 use std::sync::Arc;
 
 use blockraft_types::Membership;
+use data_encoding::HEXLOWER;
 
 use crate::app::App;
 use crate::external::attachment::{Attachment, StoreRecord, read_record};
@@ -39,12 +39,8 @@ pub(crate) fn attach<A: App>(
     genesis: &Membership,
     limits: StoreLimits,
 ) -> io::Result<()> {
-    let mut group = String::new();
-    for byte in encode(&birth(genesis).chain)? {
-        write!(group, "{byte:02x}").map_err(io::Error::other)?;
-    }
     store.attach(Attachment {
-        group,
+        group: HEXLOWER.encode(&encode(&birth(genesis).chain)?),
         member: identity.node,
         is_founder: genesis.incarnation(identity.node).is_some(),
         saved_record: read_record(files.as_ref())?,
