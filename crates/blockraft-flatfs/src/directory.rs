@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use blockraft_flatfs_layout::names::{LOST_AND_FOUND, SHARDING};
 use blockraft_flatfs_layout::sharding::{self, DEFAULT_SHARDING, Place, Sharding};
+use blockraft_platform::durable_file;
 
 use crate::access::Access;
 use crate::file_system::FileSystem;

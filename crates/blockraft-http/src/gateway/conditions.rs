@@ -1,5 +1,6 @@
 //! The headers `If-…`, in the order of RFC 9110, section 13.2.2.
 
+use std::iter::once;
 use std::time::SystemTime;
 
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
@@ -41,14 +42,13 @@ pub(crate) fn is_known(request: &HeaderMap, etag: &str) -> bool {
     holds(request, etag, |known: &IfNoneMatch, etag| !known.precondition_passes(etag))
 }
 
-/// Compares the entity tags in a header of the request with `etag`.
-fn holds<H: Header>(request: &HeaderMap, etag: &str, compare: impl FnOnce(&H, &ETag) -> bool) -> bool {
+/// Whether the comparison with `etag` holds for one of the entity tags in a header of the request.
+fn holds<H: Header>(request: &HeaderMap, etag: &str, compare: impl Fn(&H, &ETag) -> bool) -> bool {
     let lists = request.get_all(H::name()).iter().filter_map(|value| value.to_str().ok());
     // White space inside a tag is invalid, and makes the library panic in a debug build.
     let tags = lists.flat_map(|list| list.split(',')).map(str::trim).filter(|tag| !tag.contains([' ', '\t']));
-    let tags: Vec<HeaderValue> = tags.filter_map(|tag| tag.parse().ok()).collect();
-    !tags.is_empty()
-        && H::decode(&mut tags.iter()).is_ok_and(|sent| etag.parse().is_ok_and(|etag| compare(&sent, &etag)))
+    tags.filter_map(|tag| H::decode(&mut once(&HeaderValue::from_str(tag).ok()?)).ok())
+        .any(|sent| etag.parse().is_ok_and(|etag| compare(&sent, &etag)))
 }
 
 fn date(request: &HeaderMap, name: HeaderName) -> Option<SystemTime> {

@@ -70,7 +70,7 @@ fn an_invalid_or_weak_entity_tag_is_not_the_same_version() {
         [("\"a\"", true, true), ("W/\"a\"", true, false), ("\"a \"", false, false), ("a", false, false)]
     {
         let not_modified = is_similar.then_some(StatusCode::NOT_MODIFIED);
-        assert_eq!(unmet(&sent(format!("if-none-match: \"x y\", {tag}")), &response), not_modified, "{tag}");
+        assert_eq!(unmet(&sent(format!("if-none-match: \"x y\", \"x,y\", {tag}")), &response), not_modified, "{tag}");
         assert_eq!(unmet(&sent(format!("if-match: {tag}")), &response).is_none(), is_same, "{tag}");
         assert_eq!(allows_range(&sent(format!("if-range: {tag}")), &response), is_same, "{tag}");
     }

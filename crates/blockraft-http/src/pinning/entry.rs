@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use axum::http::StatusCode;
 use blockraft_catalog::PinId;
+use blockraft_input::date;
 use blockraft_node::{Consistency, Node, PinInfo, PinSet, ReadError};
 use blockraft_types::LogIndex;
 use serde_json::{Value, json};
@@ -11,7 +12,7 @@ use serde_json::{Value, json};
 use crate::pinning::offer::Offer;
 use crate::pinning::refusal::Refusal;
 use crate::pinning::status::{MISSING_MAX, Status};
-use crate::pinning::when::{self, When};
+use crate::pinning::when::When;
 
 /// A pin with its status.
 #[derive(Clone, Debug)]
@@ -57,7 +58,7 @@ impl Entry {
         }
         let mut info = self.info(offer);
         // `meta` keeps the ordered time, which later requests may have changed.
-        if let Some(expires) = self.pin.expires.and_then(|time| when::text_of(i128::from(time) * 1_000_000)) {
+        if let Some(expires) = self.pin.expires.and_then(|time| date::rfc3339(i128::from(time) * 1_000_000)) {
             info["expires"] = expires.into();
         }
         json!({
