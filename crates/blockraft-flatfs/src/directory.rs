@@ -58,7 +58,7 @@ impl Directory {
             TryLockError::Error(error) => error,
         })?;
         let repo_locks = lock_repositories(&path, access)?;
-        let sharding = prepare(&path, &root, access)?;
+        let sharding = prepare(&path, access)?;
         let file_system = examine(&path, &root, sharding, access)?;
         Ok(Self {
             path,
@@ -169,7 +169,7 @@ fn lock_repositories(path: &Path, access: Access) -> io::Result<Vec<RepoLock>> {
 }
 
 /// Reads or creates `SHARDING`, and deletes temporary files. An existing store needs no free space for this.
-fn prepare(path: &Path, root: &Root, access: Access) -> io::Result<Sharding> {
+fn prepare(path: &Path, access: Access) -> io::Result<Sharding> {
     if !path.join(SHARDING).try_exists()? {
         if access == Access::ReadOnly {
             let text = "the directory has no SHARDING file: use the `blocks` directory of a Kubo repository";

@@ -249,7 +249,7 @@ impl DataDir {
         secret("ca.pem", credentials.authority_pem.as_bytes())?;
         secret(NODE_CERTIFICATE, credentials.certificate_pem.as_bytes())?;
         secret(NODE_KEY, credentials.key_pem.as_bytes())?;
-        secret("reset.key", HEXLOWER.encode(&reset_key).as_bytes())?;
+        secret("reset.key", HEXLOWER.encode(reset_key).as_bytes())?;
         secret("LOCK", b"")?;
         let log = path.join("log");
         RocksLog::format(&log).map_err(|source| DataDirError::Format { path: log, source: Box::new(source) })?;

@@ -166,7 +166,7 @@ mod tests {
             let (current, key) =
                 (Current { value: "/ipfs/bafkqaaa".to_owned(), sequence: 1 }, Keypair::generate_ed25519());
             let signed = binding.sign(current, ClusterTime::of_clock(Duration::from_secs(seconds)), &key);
-            signed.ok().map(|signed| signed.record.end.duration_since(UNIX_EPOCH).unwrap().as_secs())
+            signed.ok().map(|signed| signed.record.end.duration_since(std::time::UNIX_EPOCH).unwrap().as_secs())
         };
         assert_eq!([1_000, u64::MAX].map(end), [Some(1_060), None]);
     }
