@@ -7,6 +7,7 @@ use std::sync::Arc;
 use blockraft_blocks::{Block, HashCode};
 use blockraft_core::{Config, Options};
 use blockraft_driver::config::CompactionPolicy;
+use blockraft_frames::raft::{self, RaftMessage};
 use blockraft_node::{Consistency, MembersError, MembersOutcome, Node, NodeConfig, Standing, StartError};
 use blockraft_tests::tuning::calm;
 use blockraft_tests::{Cluster, PATIENCE, eventually, virtual_time};
@@ -16,7 +17,6 @@ use blockraft_types::{
     BootNonce, ChangeRefusal, GroupId, Incarnation, LogIndex, Membership, MembershipChange, Message, NodeId, Position,
     Term,
 };
-use blockraft_wire::raft::{self, RaftMessage};
 use futures::FutureExt;
 
 fn block(seed: u32) -> Block {

@@ -5,11 +5,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use blockraft_blocks::memory::MemoryStore;
-use blockraft_catalog::memory::{Fault, MemoryTable};
+use blockraft_catalog::MemoryTable;
 use blockraft_log::memory::MemoryDisk;
 use blockraft_node::forced_recovery::Stopped;
 use blockraft_node::simulation::{Process, Work};
 use blockraft_node::{Identity, NewMember, Node, NodeConfig, Origin, Parts, StartError};
+use blockraft_table::memory::Fault;
 use blockraft_transport::hooked::Hooked;
 use blockraft_transport::{Network, Peer, Transport};
 use blockraft_types::{BootNonce, ClusterId, GroupId, Incarnation, Membership, NodeId, Term};
@@ -233,7 +234,7 @@ impl Cluster {
         node.shutdown().await;
         member.table.cut_power(0);
         // Uses up the fault, in case the node didn't flush.
-        let _ = blockraft_catalog::table::Table::flush(member.table.as_ref());
+        let _ = blockraft_table::table::Table::flush(member.table.as_ref());
     }
 
     /// Starts a member from the state of its disks, connected to the others.

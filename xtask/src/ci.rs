@@ -115,6 +115,7 @@ mod tests {
             "seeded",
             "first-command",
             "dependents",
+            "released-programs",
             "tls-host",
             "upgrade",
             "bucket",

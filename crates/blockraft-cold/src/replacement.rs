@@ -38,7 +38,7 @@ impl Replacement {
 }
 
 fn name() -> Label {
-    Label::new(Reserved::REPLACED).expect("the name is short")
+    Label::new(Reserved::Replaced.prefix()).expect("the name is short")
 }
 
 fn record(tier: &Tier) -> Target {

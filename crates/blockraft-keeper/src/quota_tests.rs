@@ -7,9 +7,9 @@ use async_trait::async_trait;
 use blockraft_blocks::{Codec, HashCode, Multihash};
 use blockraft_catalog::settings_records::{Head, PIN_EXPIRY_PAUSED, SETTINGS, Stored, cid_of};
 use blockraft_catalog::{
-    AnyCommand, AnyOutcome, AnyRequest, Author, BatchBuilder, BatchLimits, Catalog, ClusterVersion, Command,
-    GraphCommand, GraphOutcome, Label, Links, MemoryTable, NewPin, Notes, ORDER_NOTE, Owner, OwnerChange, OwnerUpdate,
-    OwnerUsage, PinId, PinMode, PinRoot, ReferenceChange, RequestCommand, Table, Target, Uploads, Vertex,
+    AnyCommand, AnyOutcome, Author, BatchBuilder, BatchLimits, Catalog, ClusterVersion, Command, GraphCommand,
+    GraphOutcome, Label, Links, MemoryTable, NewPin, Notes, ORDER_NOTE, Owner, OwnerChange, OwnerUpdate, OwnerUsage,
+    PinId, PinMode, PinRoot, ReferenceChange, Request, RequestCommand, Table, Target, Uploads, Vertex,
 };
 use blockraft_types::{
     BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, Incarnation, Membership, NodeId, Position, Term,
@@ -48,12 +48,12 @@ impl Member {
 
     pub(crate) fn apply(&self, command: impl Into<AnyCommand>) -> Option<GraphOutcome> {
         let (mut catalog, mut batch) = (self.catalog.lock(), BatchBuilder::new(BatchLimits::default()));
-        batch.push_any(AnyRequest { turn: None, command: command.into() }).unwrap();
+        batch.push(Request { turn: None, command: command.into() }).unwrap();
         let (state, body) = (catalog.state(), batch.finish());
         let position = Position { term: Term(1), index: state.position.index.next() };
         let head =
             EntryHead::chained(state.chain, position, EntryKind::Command, body.len() as u32, BodyDigest::of(&body));
-        let applied = catalog.apply_any(&[Entry { head, body }], |_| None).unwrap();
+        let applied = catalog.apply(&[Entry { head, body }], |_| None).unwrap();
         if let AnyOutcome::Graph(outcome) = applied[0].outcomes[0] { Some(outcome) } else { None }
     }
 

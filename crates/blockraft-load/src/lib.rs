@@ -25,10 +25,3 @@ pub mod relay;
 pub mod target;
 pub mod turnover;
 pub mod uploads;
-pub mod writes;
-
-#[doc(hidden)]
-pub use blockraft_history::recorded_client as session;
-pub use blockraft_history::{
-    clock, gaps, history, judge, material, recorded_client, report, status, store, tree, verify, workload,
-};

@@ -17,8 +17,8 @@ use blockraft_catalog::{
     AnyCommand, AnyOutcome, Command, ForeignOutcome, GraphOutcome, Outcome, PutOutcome, Request, Settled, TurnRefusal,
 };
 use blockraft_exchange::effect::PutFailure;
+use blockraft_frames::node::NotProposed;
 use blockraft_types::{NodeId, Position, Turn};
-use blockraft_wire::node::NotProposed;
 
 use crate::config::NodeLimits;
 use crate::freshness::Moment;

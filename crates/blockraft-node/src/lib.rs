@@ -89,7 +89,7 @@
 //! # The contract
 //!
 //! 1. Format data directories once. Never start a member from a copy, or with an empty log in place of a lost one. If
-//!    another member [remembers](blockraft_member::high_water) a later state of the node, the node refuses to start, or
+//!    another member [remembers](blockraft_driver::high_water) a later state of the node, the node refuses to start, or
 //!    stops as soon as it finds out.
 //! 2. Give every start a fresh [`BootNonce`](blockraft_types::BootNonce) and seed.
 //! 3. Before the start, give the transport the addresses of all peers that aren't listed in a Raft configuration. Only

@@ -6,14 +6,13 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, BlockLimits, BlockStore, Multihash};
-use blockraft_catalog::table::Table;
-use blockraft_catalog::{AnyCommand, CatalogReader, Command, Row};
+use blockraft_catalog::{AnyCommand, CatalogReader, Command, Row, Table};
+use blockraft_driver::high_water::HighWaterMarks;
 use blockraft_driver::status::RoleStatus;
 use blockraft_driver::{RaftStats, StopReason};
 use blockraft_files::MemoryBudget;
 use blockraft_member::config::Identity;
 use blockraft_member::consistency::Consistency;
-use blockraft_member::high_water::HighWaterMarks;
 use blockraft_member::inline_pending::InlinePending;
 use blockraft_member::write_course::Done;
 use blockraft_member::write_error::WriteError;

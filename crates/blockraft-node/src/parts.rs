@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use blockraft_blocks::BlockStore;
-use blockraft_catalog::table::Table;
+use blockraft_catalog::Table;
 use blockraft_log::LogStore;
 use blockraft_transport::Transport;
 

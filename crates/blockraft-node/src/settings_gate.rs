@@ -6,11 +6,11 @@ use core::time::Duration;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::{HashCode, Multihash};
+#[doc(hidden)]
+pub use blockraft_catalog::settings_records::Head;
 use blockraft_catalog::{AsOf, CatalogReader, Label, Reference};
 use blockraft_member::consistency::Consistency;
 use blockraft_member::freshness::Moment;
-#[doc(hidden)]
-pub use blockraft_member::settings_records::Head;
 use blockraft_types::LogIndex;
 use blockraft_wire::client::SettingStatus;
 use tokio::time::{Interval, MissedTickBehavior, interval};
@@ -188,7 +188,7 @@ impl SettingsWatch {
 }
 
 /// The beginning of the references with the cluster's settings. The key follows.
-pub const SETTINGS: &str = blockraft_member::settings_records::SETTINGS;
+pub const SETTINGS: &str = blockraft_catalog::settings_records::SETTINGS;
 
 const TICK: Duration = Duration::from_millis(250);
 

@@ -6,8 +6,7 @@ use std::sync::Arc;
 
 use anyhow::{Context, anyhow};
 use blockraft_blocks::BlockStore;
-use blockraft_catalog::Catalog;
-use blockraft_catalog::table::Table;
+use blockraft_catalog::{Catalog, Table};
 use blockraft_driver::RaftConfig;
 use blockraft_log::LogStore;
 use blockraft_node::start::{ConsensusLoop, start_with_fence};

@@ -9,7 +9,7 @@ use std::time::Instant;
 
 use anyhow::{Context, anyhow};
 use blockraft_blocks::{BlockStore, known_answers};
-use blockraft_catalog::table::Table;
+use blockraft_catalog::Table;
 use blockraft_driver::RaftConfig;
 use blockraft_http::ActiveDenylist;
 use blockraft_log::LogStore;

@@ -29,4 +29,4 @@ pub use operations::{
 pub use values::ClusterSettingError;
 
 /// The longest denylist in bytes. Other values have at most 4 MiB.
-pub const VALUE_BYTES_MAX: usize = blockraft_member::settings_records::VALUE_BYTES_MAX;
+pub const VALUE_BYTES_MAX: usize = blockraft_catalog::settings_records::VALUE_BYTES_MAX;

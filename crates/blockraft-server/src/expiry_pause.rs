@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use anyhow::Context;
-use blockraft_catalog::batch::decode_any;
+use blockraft_catalog::batch::decode;
 use blockraft_catalog::settings_records::{Head, PIN_EXPIRY_PAUSED, SETTINGS, Stored, cid_of};
 use blockraft_catalog::{
     AnyCommand, BatchBuilder, BatchLimits, Catalog, GraphCommand, Label, ReferenceChange, RequestCommand, Table, Target,
@@ -19,7 +19,7 @@ use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, Pers
 /// Pauses expiry in a restored catalog that has no log yet, if any pin expires.
 pub(crate) fn after_restore(catalog: &mut Catalog<Arc<dyn Table>>) -> Result<(), anyhow::Error> {
     if let Some(entry) = Pause::of(catalog)?.entry()? {
-        catalog.apply_any(&[entry], |_| None)?;
+        catalog.apply(&[entry], |_| None)?;
     }
     Ok(())
 }
@@ -75,7 +75,7 @@ impl Pause {
         if entry.head.kind != EntryKind::Command {
             return Ok(());
         }
-        for request in decode_any(&entry.body)? {
+        for request in decode(&entry.body)? {
             let AnyCommand::Graph(GraphCommand::Request(command)) = request.command else { continue };
             let (author, command) = command.split_author();
             self.is_needed |= author.is_some_and(|author| author.expires.is_some());
@@ -109,7 +109,7 @@ pub(crate) fn reference_entry(
 ) -> Result<Entry, anyhow::Error> {
     let mut batch = BatchBuilder::new(BatchLimits::default());
     for change in changes {
-        batch.push_any(GraphCommand::Request(RequestCommand::ChangeReference(change)))?;
+        batch.push(GraphCommand::Request(RequestCommand::ChangeReference(change)))?;
     }
     entry_after(after, batch)
 }

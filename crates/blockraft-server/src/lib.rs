@@ -101,7 +101,6 @@ mod swarm;
 mod tasks;
 
 pub use blockraft_blocks as blocks;
-pub use blockraft_catalog::table;
 pub use blockraft_client as client;
 pub use blockraft_driver::{RaftConfig, RaftConfigError, RaftStats};
 pub use blockraft_files as files;
@@ -109,6 +108,7 @@ pub use blockraft_http::NodeAccess;
 pub use blockraft_log as log;
 pub use blockraft_node as node;
 pub use blockraft_objects as objects;
+pub use blockraft_table::table;
 pub use blockraft_transport as transport;
 pub use blockraft_types as types;
 pub use builder::ServerBuilder;

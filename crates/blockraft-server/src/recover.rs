@@ -12,8 +12,8 @@ use anyhow::{Context, anyhow, bail};
 use blockraft_backup::{Backup, Repository, Search};
 use blockraft_blocks::BlockStore;
 use blockraft_blocks_segment::{Options as SegmentOptions, SegmentStore};
+use blockraft_catalog::Catalog;
 use blockraft_catalog::cold::Tier;
-use blockraft_catalog::{Catalog, KeyRange};
 use blockraft_catalog_rocksdb::{RocksTable, RocksTableOptions};
 use blockraft_cold::Folder;
 use blockraft_driver::Remnant;
@@ -22,6 +22,7 @@ use blockraft_log::{Cause, LogState, LogStore};
 use blockraft_log_rocksdb::{RocksLog, RocksLogConfig};
 use blockraft_node::BucketOpener;
 use blockraft_node::forced_recovery::Stopped;
+use blockraft_table::KeyRange;
 use blockraft_types::{ChainDigest, ClusterId, GroupId, Membership, NodeId, Position};
 
 use crate::bucket::opener::DefaultOpener;

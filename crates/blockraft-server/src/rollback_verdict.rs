@@ -8,7 +8,7 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use blockraft_member::rollback_check::RolledBack;
+use blockraft_driver::rollback_check::RolledBack;
 use blockraft_node::{StartError, StopReason};
 use blockraft_types::NodeId;
 use serde::{Deserialize, Serialize};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use blockraft_member::high_water::HighWaterMark;
+use blockraft_driver::high_water::HighWaterMark;
 use blockraft_types::NodeId;
 
 use crate::admin::Admin;

@@ -11,8 +11,8 @@ use std::ops::Bound;
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::{
-    AnyCommand, AnyOutcome, AnyRequest, CarriedBond, CatalogState, Command, GraphCommand, GraphOutcome, Label, Names,
-    Outcome, PinId, PinMode, PinPhase, PinRoot, ReferenceChange, Row, Session, SessionLimits, Settled, StepLimits,
+    AnyCommand, AnyOutcome, CarriedBond, CatalogState, Command, GraphCommand, GraphOutcome, Label, Names, Outcome,
+    PinId, PinMode, PinPhase, PinRoot, ReferenceChange, Request, Row, Session, SessionLimits, Settled, StepLimits,
     Vertex, batch,
 };
 use blockraft_types::{ChainDigest, Entry, EntryKind, ImportId, LogIndex, Membership, Position, SessionId, Term, Turn};
@@ -67,7 +67,7 @@ struct Committed {
     position: Position,
     chain: ChainDigest,
     outcomes: Vec<Settled>,
-    requests: Vec<AnyRequest>,
+    requests: Vec<Request>,
     /// The number of blocks after the entry, and their bytes.
     count: (u64, u64),
 }
@@ -177,7 +177,7 @@ impl Oracle {
     fn extend(&mut self, node: usize, entry: &Entry, said: &[Settled]) -> Verdict {
         let position = entry.head.position;
         let requests = match &entry.head.kind {
-            EntryKind::Command => batch::decode_any(&entry.body)
+            EntryKind::Command => batch::decode(&entry.body)
                 .map_err(|error| (Law::StateMachineSafety, format!("{position} is no batch: {error}")))?,
             EntryKind::Membership(membership) => {
                 self.membership = (**membership).clone();
@@ -207,8 +207,8 @@ impl Oracle {
         self.promises.judge(self.pins())
     }
 
-    fn settle(&mut self, position: Position, number: u32, request: &AnyRequest) -> Result<Settled, (Law, String)> {
-        let AnyRequest { turn, command } = request;
+    fn settle(&mut self, position: Position, number: u32, request: &Request) -> Result<Settled, (Law, String)> {
+        let Request { turn, command } = request;
         self.count_write(request, position.index)?;
         if let AnyCommand::Graph(GraphCommand::Request(command)) = command {
             self.settle_request(position, number, turn.as_ref(), command)?;

@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 
 use blockraft_blocks::{Cid, Codec, Multihash};
 use blockraft_catalog::reference::HISTORY_MAX;
-use blockraft_catalog::table::Table;
-use blockraft_catalog::{CatalogReader, GraphOutcome, Label, Reference, ReferenceChange, Target};
+use blockraft_catalog::{CatalogReader, GraphOutcome, Label, Reference, ReferenceChange, Table, Target};
 use blockraft_types::Position;
 
 use crate::chance::Chance;

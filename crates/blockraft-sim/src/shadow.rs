@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::{AnyCommand, Command, batch};
+use blockraft_driver::high_water::HighWaterMark;
 use blockraft_log::{Batch, LogState};
-use blockraft_member::high_water::HighWaterMark;
 use blockraft_types::message::{AppendVerdict, Ballot, VoteVerdict};
 use blockraft_types::{
     ChainDigest, Entry, EntryKind, HardState, LogIndex, Membership, Message, NodeId, Position, Term,
@@ -464,7 +464,7 @@ impl Known {
             }
             EntryKind::Blank => return known,
         }
-        for request in batch::decode_any(&entry.body).unwrap_or_default() {
+        for request in batch::decode(&entry.body).unwrap_or_default() {
             match request.command {
                 AnyCommand::Basic(Command::Put { multihash, inline: None, .. }) => known.beside.push(multihash),
                 AnyCommand::Basic(Command::Put { multihash, inline: Some(_), .. }) => known.inlined.push(multihash),

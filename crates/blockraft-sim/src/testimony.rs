@@ -6,7 +6,7 @@
 //! must never send a consensus message. After the detection it may meet any peer: the rollback is recorded on disk, so
 //! the node stays silent by itself, however often it is started.
 
-use blockraft_member::high_water::HighWaterMark;
+use blockraft_driver::high_water::HighWaterMark;
 
 use crate::time::Time;
 

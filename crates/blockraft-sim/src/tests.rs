@@ -225,7 +225,7 @@ fn first_turn(opened: u64) -> (SessionId, Turn) {
 }
 
 fn in_turn(turn: Turn, command: Command) -> Vec<Request> {
-    vec![Request { turn: Some(turn), command }]
+    vec![Request { turn: Some(turn), command: command.into() }]
 }
 
 fn at(index: u64) -> Position {

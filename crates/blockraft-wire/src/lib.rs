@@ -45,5 +45,3 @@
 
 pub mod client;
 pub mod snapshot;
-
-pub use blockraft_frames::{DecodeError, EncodeError, Frame, Kind, Limits, Prelude, frame, kind, node, raft};

@@ -140,6 +140,12 @@ pub(crate) const STEPS: &[Step] = &[
         dependents::check,
     )
     .only(Tier::Full),
+    Step::new(
+        "released-programs",
+        "the programs of the last release's user docs compile with their own manifests",
+        dependents::released::check,
+    )
+    .only(Tier::Full),
     Step::new("tls-host", "a program's own TLS works beside QUIC, and both providers connect", providers::check_host)
         .only(Tier::Full),
     Step::new(

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::lists::entry::Entry;
 use crate::lists::timeline::Class;
-use crate::pins::pin_reader::PinCursor;
+use crate::pins::pin_id::PinCursor;
 use crate::storage::record::{decode, encode};
 
 /// Conditions that a pin has to meet together. The default takes all pins.

@@ -17,8 +17,8 @@ use crate::pins::label::Label;
 use crate::pins::notes::Notes;
 use crate::pins::pin::{PinMode, StepLimits};
 use crate::pins::pin_changes::CHANGES_MAX;
-use crate::pins::pin_id::PinId;
-use crate::pins::pin_reader::{ListedPin, PinCursor};
+use crate::pins::pin_id::{PinCursor, PinId};
+use crate::pins::pin_reader::ListedPin;
 use blockraft_table::memory::MemoryTable;
 use blockraft_table::table::{Change, Table, WriteBatch};
 

@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::Codec;
-use blockraft_catalog::{Label, Notes, PinMode, PinRoot};
+use blockraft_catalog::{Label, Notes};
 use blockraft_input::date;
 use blockraft_node::ORDER_NOTE;
 use futures::future::join_all;
 use serde_json::{Value, json};
 
-use crate::tests::pinning::{get, order, send};
+use crate::tests::pinning::{get, open_old_pin, order, send};
 use crate::tests::site::Site;
 
 /// Pages like a client that keeps whole milliseconds. Returns the length of each page.
@@ -27,7 +27,6 @@ async fn pages(site: &Site, limit: usize) -> Vec<usize> {
 }
 
 #[tokio::test]
-#[expect(deprecated, reason = "only the command of earlier releases records no time")]
 async fn stored_pins_with_equal_times_or_without_a_time_are_all_listed() {
     let site = Site::new().await;
     let cid = site.add_block(Codec::RAW, "x").await;
@@ -37,11 +36,7 @@ async fn stored_pins_with_equal_times_or_without_a_time_are_all_listed() {
     for (number, time) in [early, last, None, early, late, None, last, early, None].into_iter().enumerate() {
         let note = time.map(|time| (label(ORDER_NOTE.to_owned()), label(format!("{time} {cid}"))));
         let notes = Notes::new(note.into_iter().collect::<BTreeMap<_, _>>()).unwrap();
-        site.access
-            .node
-            .open_pin(PinRoot::of(&cid).unwrap().vertex(), PinMode::Recursive, label(number.to_string()), notes)
-            .await
-            .unwrap();
+        open_old_pin(&site, &cid, label(number.to_string()), notes).await;
     }
     assert_eq!(pages(&site, 1).await, [2, 1, 3, 1, 1, 1]);
     assert_eq!(pages(&site, 2).await, [2, 4, 2, 1]);

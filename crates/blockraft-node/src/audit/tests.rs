@@ -4,9 +4,10 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, HashCode, MemoryStore};
-use blockraft_catalog::{Change, ClusterVersion, KeyRange, MemoryTable, Table, WriteBatch};
+use blockraft_catalog::{ClusterVersion, MemoryTable, Table};
 use blockraft_log::MemoryDisk;
 use blockraft_member::config::{Identity, NodeConfig};
+use blockraft_table::{Change, KeyRange, WriteBatch};
 use blockraft_transport::{Network, Peer, Transport};
 use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
 use blockraft_wire::client::{AuditFinding, AuditScope, CatalogAlarm, CatalogAudit, DumpOperation};

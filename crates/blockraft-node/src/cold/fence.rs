@@ -7,7 +7,7 @@ use core::time::Duration;
 use std::sync::{Arc, OnceLock, Weak};
 
 use blockraft_catalog::cold::Tier;
-use blockraft_catalog::{AnyCommand, AnyRequest, GraphCommand, batch};
+use blockraft_catalog::{AnyCommand, GraphCommand, Request, batch};
 use blockraft_cold::{Gauge, Rows};
 use blockraft_log::LogReader;
 use blockraft_member::write_error::{Obstacle, WriteError};
@@ -94,13 +94,13 @@ pub(crate) fn starts_with_bucket(rows: &Rows, log: &dyn LogReader, group: GroupI
     if rows.tier().is_ok_and(|tier| tier.value.is_some_and(|tier| tier.is_in_use())) {
         return true;
     }
-    let is_cold = |request: &AnyRequest| matches!(request.command, AnyCommand::Graph(GraphCommand::Cold(_)));
+    let is_cold = |request: &Request| matches!(request.command, AnyCommand::Graph(GraphCommand::Cold(_)));
     let mut next = rows.state().position.index.next();
     // The driver reads the same entries, and reports a failure.
     while let Ok(entries) = log.entries(group, next, last, READ_BYTES_MAX)
         && let Some(end) = entries.last()
     {
-        if entries.iter().any(|entry| batch::decode_any(&entry.body).is_ok_and(|batch| batch.iter().any(is_cold))) {
+        if entries.iter().any(|entry| batch::decode(&entry.body).is_ok_and(|batch| batch.iter().any(is_cold))) {
             return true;
         }
         next = end.head.position.index.next();

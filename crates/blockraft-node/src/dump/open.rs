@@ -8,8 +8,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::time::Duration;
 
-use blockraft_catalog::table::Table;
-use blockraft_catalog::{CatalogReader, RowError};
+use blockraft_catalog::{CatalogReader, RowError, Table};
 use blockraft_exchange::Status;
 use blockraft_exchange::status::StoreStatus;
 use blockraft_types::LogIndex;

@@ -4,8 +4,7 @@ use core::time::Duration;
 use std::error::Error;
 use std::sync::Arc;
 
-use blockraft_catalog::table::Table;
-use blockraft_catalog::{AsOf, CatalogReader, Command, ImportHolder, Imports, RequestCommand, RowError};
+use blockraft_catalog::{AsOf, CatalogReader, Command, ImportHolder, Imports, RequestCommand, RowError, Table};
 use blockraft_member::import_watch::ImportWatch;
 use blockraft_member::write_error::WriteError;
 use blockraft_types::{ImportId, LogIndex, Role};

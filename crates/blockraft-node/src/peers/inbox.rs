@@ -10,12 +10,12 @@ use std::sync::Arc;
 use blockraft_blocks::VouchedBlock;
 use blockraft_exchange::Input;
 use blockraft_exchange::message::BulkHeader;
+use blockraft_frames::frame;
 use blockraft_member::decoded::DecodedBodies;
 use blockraft_member::snapshot::received_chunk;
 use blockraft_peers::Work;
 use blockraft_transport::{Bulk, Incoming, Peer, Transport};
 use blockraft_types::{BodyDigest, EntryKind, Message, NodeId};
-use blockraft_wire::frame;
 use bytes::Bytes;
 use tracing::{trace, warn};
 

@@ -5,11 +5,12 @@ use std::sync::{Arc, Weak};
 use blockraft_blocks::Block;
 use blockraft_catalog::ClusterVersion;
 use blockraft_cold::Rows;
+use blockraft_driver::forwarding::Route;
+use blockraft_frames::node::NotProposed;
 use blockraft_member::decoded::{Decoded, DecodedBodies};
-use blockraft_member::forwarding::{BatchFate, Route};
+use blockraft_member::forwarding::BatchFate;
 use blockraft_peers::{Forwarded, Repeat};
 use blockraft_types::Term;
-use blockraft_wire::node::NotProposed;
 use bytes::Bytes;
 use tokio::sync::OwnedSemaphorePermit;
 

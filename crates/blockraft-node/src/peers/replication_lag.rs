@@ -6,8 +6,7 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_catalog::CatalogReader;
-use blockraft_catalog::table::Table;
+use blockraft_catalog::{CatalogReader, Table};
 use blockraft_core::Status as CoreStatus;
 use blockraft_exchange::{Input, Measure, Reserve, reserve};
 use blockraft_types::Role;

@@ -1,9 +1,9 @@
 //! Requests for the members' reports, and their responses, on the control lane.
 
+use blockraft_frames::Kind;
+use blockraft_frames::frame::{self, DecodeError, EncodeError};
 use blockraft_types::NodeId;
-use blockraft_wire::Kind;
 use blockraft_wire::client::MemberReport;
-use blockraft_wire::frame::{self, DecodeError, EncodeError};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};

@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use blockraft_catalog::cold::{History, Phase};
-use blockraft_catalog::{AnyCommand, AnyRequest, GraphCommand, RequestCommand};
+use blockraft_catalog::{AnyCommand, GraphCommand, Request, RequestCommand};
 use blockraft_cold::Rows;
 use blockraft_types::{Incarnation, NodeId};
 use parking_lot::Mutex;
@@ -25,7 +25,7 @@ impl StopGate {
 }
 
 /// Whether the command passes a closed gate. The commands that reopen it wait for the version raise.
-pub(crate) const fn passes(request: &AnyRequest) -> bool {
+pub(crate) const fn passes(request: &Request) -> bool {
     matches!(
         request.command,
         AnyCommand::Graph(GraphCommand::Cold(_) | GraphCommand::Request(RequestCommand::RaiseVersion(_)))

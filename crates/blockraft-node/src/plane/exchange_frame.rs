@@ -4,9 +4,9 @@ use core::ops::RangeInclusive;
 
 use blockraft_blocks::{Multihash, VouchedBlock};
 use blockraft_exchange::message::{BulkHeader, Message};
+use blockraft_frames::Kind;
+use blockraft_frames::frame::{self, DecodeError, EncodeError, PRELUDE_BYTES};
 use blockraft_types::RemoteTicket;
-use blockraft_wire::Kind;
-use blockraft_wire::frame::{self, DecodeError, EncodeError, PRELUDE_BYTES};
 use bytes::{Bytes, BytesMut};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};

@@ -7,12 +7,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::table::Table;
-use blockraft_catalog::{CatalogReader, RowError, SnapshotImporter};
+use blockraft_catalog::{CatalogReader, RowError, SnapshotImporter, Table};
 use blockraft_exchange::ticket::ExportTicket;
 use blockraft_exchange::{Chunk, Input};
 use blockraft_member::export_reader::ExportReader;
-use blockraft_member::snapshot::{Job, manifest_of, perform_for};
+use blockraft_member::snapshot::{Job, manifest_of, perform};
 use blockraft_types::Membership;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
@@ -101,8 +100,6 @@ impl Held {
     async fn run(self, driver: NodeDriver, _at_work: WorkToken) {
         let Self { export, rows, genesis, mut asked } = self;
         runtime::delay(Work::Blocking).await;
-        // The version never falls, so the export has at least the version from before it.
-        let version = rows.cluster_version();
         let held = rows.export();
         let manifest = held.as_ref().map(|held| manifest_of(held.manifest(), &genesis)).ok();
         // A stopped driver sends no requests: the loop below ends at once.
@@ -110,7 +107,7 @@ impl Held {
         let answered = async {
             let held = held?;
             info!(position = %held.manifest().state.position, "gives_snapshot");
-            let mut chunks = ExportReader::for_version(&held, version?.value)?;
+            let mut chunks = ExportReader::new(&held)?;
             while let Some(question) = asked.recv().await {
                 question.answer_from(&mut chunks)?;
             }
@@ -144,7 +141,7 @@ pub(crate) async fn import_all(
     while let Some(job) = jobs.recv().await {
         let work_token = work_token.clone();
         let work = runtime::spawn_blocking(move || {
-            let done = perform_for(&mut importer, job);
+            let done = perform(&mut importer, job);
             (importer, done, work_token)
         });
         // The runtime is shutting down.

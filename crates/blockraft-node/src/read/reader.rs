@@ -9,8 +9,9 @@ use std::sync::Arc;
 use blockraft_blocks::store::{LIST_LIMIT_MAX, Lookup};
 use blockraft_blocks::{Block, BlockStore, Multihash};
 use blockraft_catalog::cold::Place;
-use blockraft_catalog::table::Table;
-use blockraft_catalog::{AsOf, CatalogReader, Completeness, Missing, PinId, PinPage, Row, RowError, RowPage, Vertex};
+use blockraft_catalog::{
+    AsOf, CatalogReader, Completeness, Missing, PinId, PinPage, Row, RowError, RowPage, Table, Vertex,
+};
 use blockraft_exchange::Input;
 use blockraft_member::config::NodeLimits;
 use blockraft_member::consistency::Consistency;
@@ -74,8 +75,6 @@ pub(crate) struct Reader {
     /// Places for [checks of copies](Self::has_intact_copies), during which a store may hold a whole block in memory.
     pub(crate) checks: Arc<Semaphore>,
 }
-
-/// A boxed future that keeps the futures of the public calls above it `Sync`, as they were released.
 
 type Scan = Box<dyn FnOnce(&CatalogReader<Arc<dyn Table>>) + Send>;
 

@@ -10,6 +10,9 @@ use blockraft_blocks::{Block, HashCode, MemoryStore};
 use blockraft_catalog::MemoryTable;
 use blockraft_driver::StopReason;
 use blockraft_driver::config::CompactionPolicy;
+use blockraft_frames::Kind;
+use blockraft_frames::frame;
+use blockraft_frames::node::{self, ChangeMembers, ChangeMembersResult, NodeMessage, RecallReply};
 use blockraft_log::MemoryDisk;
 use blockraft_member::config::{Identity, NodeConfig};
 use blockraft_member::start_error::StartError;
@@ -18,9 +21,6 @@ use blockraft_transport::{Incoming, Network, Peer, Transport};
 use blockraft_types::{
     BootNonce, ClusterId, GroupId, Incarnation, LogIndex, Membership, MembershipChange, NodeId, RemoteTicket, Term,
 };
-use blockraft_wire::Kind;
-use blockraft_wire::frame;
-use blockraft_wire::node::{self, ChangeMembers, ChangeMembersResult, NodeMessage, RecallReply};
 use tokio::time::timeout;
 
 use super::start;

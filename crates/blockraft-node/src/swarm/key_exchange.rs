@@ -52,14 +52,18 @@ impl Node {
         }
         let (mut lacking, mut after) = (Vec::new(), None);
         loop {
-            let page = self.references(Reserved::KEYS.to_owned(), after, PAGE, Consistency::Local).await.ok()?.value;
+            let page = self
+                .references(Reserved::IpnsKey.prefix().to_owned(), after, PAGE, Consistency::Local)
+                .await
+                .ok()?
+                .value;
             for (label, reference) in page.references {
                 // The layout of `KeyRecord` in `blockraft-swarm`: the key's name, and whether it is deleted.
                 let is_live = matches!(reference.target.record::<(String, bool)>(), Ok((_, false)));
                 if !is_live || lacking.len() == KeyReport::LACKING_MAX {
                     continue;
                 }
-                let peer_id = label.as_str().strip_prefix(Reserved::KEYS)?;
+                let peer_id = label.as_str().strip_prefix(Reserved::IpnsKey.prefix())?;
                 let binding = Label::new(format!("{}{peer_id}", Reserved::IpnsName.prefix())).ok()?;
                 let is_published = self.reference(binding, Consistency::Local).await.ok()?.value.is_some();
                 lacking.extend(ipns_name(peer_id).map(|id| LackingKey::new(id, is_published)));

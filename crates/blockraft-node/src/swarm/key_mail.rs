@@ -3,12 +3,12 @@
 use core::time::Duration;
 use std::collections::BTreeMap;
 
+use blockraft_frames::Kind;
+use blockraft_frames::frame::{self, DecodeError, EncodeError};
 use blockraft_transport::Transport;
 use blockraft_types::NodeId;
-use blockraft_wire::Kind;
 use blockraft_wire::client::KeyReport;
 use blockraft_wire::client::swarm::PrivateKey;
-use blockraft_wire::frame::{self, DecodeError, EncodeError};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};

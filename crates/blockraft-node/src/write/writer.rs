@@ -15,10 +15,11 @@ use std::sync::Arc;
 
 use blockraft_blocks::{Block, BlockLimits, Multihash};
 use blockraft_catalog::batch::BatchLimits;
-use blockraft_catalog::{AnyCommand, AnyRequest, Command};
+use blockraft_catalog::{AnyCommand, Command, Request};
 use blockraft_exchange::Input;
 use blockraft_exchange::effect::PutFailure;
 use blockraft_exchange::ticket::PutId;
+use blockraft_frames::node::NotProposed;
 use blockraft_member::config::NodeLimits;
 use blockraft_member::forwarding::BatchFate;
 use blockraft_member::freshness::Moment;
@@ -29,7 +30,6 @@ use blockraft_member::write_course::{CommandFate, Confirmed, Copy, Done, Step, V
 use blockraft_member::write_error::WriteError;
 use blockraft_peers::{Place, RemovalFence, Repeat};
 use blockraft_types::{SessionId, Turn};
-use blockraft_wire::node::NotProposed;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use tokio::sync::{Notify, Semaphore, SemaphorePermit, mpsc, oneshot};
@@ -68,7 +68,7 @@ pub(crate) struct Asker {
 }
 
 /// A command for the queue, and the receiver of its fate. `block` is the block of a put.
-fn submission(request: AnyRequest, block: Option<&Block>) -> (Submission, oneshot::Receiver<CommandFate>) {
+fn submission(request: Request, block: Option<&Block>) -> (Submission, oneshot::Receiver<CommandFate>) {
     let (fate, receiver) = oneshot::channel();
     let inlines = matches!(request.command, AnyCommand::Basic(Command::Put { inline: Some(_), .. }));
     let asker = Asker { fate, inlined: block.filter(|_| inlines).cloned(), task: TaskId::current() };
@@ -405,7 +405,7 @@ impl Writer {
     }
 
     /// Adds a command to the next batch, and waits for its fate.
-    async fn submit(&self, request: AnyRequest, put: Option<Put<'_>>, deadline: Instant) -> (CommandFate, View) {
+    async fn submit(&self, request: Request, put: Option<Put<'_>>, deadline: Instant) -> (CommandFate, View) {
         let (submission, fate) = submission(request, put.map(|put| put.block));
         match timeout_at(deadline, self.commands.send(submission)).await {
             Ok(Ok(())) => {}

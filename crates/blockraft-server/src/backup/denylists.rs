@@ -56,11 +56,11 @@ fn apply(
 ) -> Result<(), anyhow::Error> {
     let mut batch = BatchBuilder::new(BatchLimits::default());
     for command in commands {
-        batch.push_any(GraphCommand::Request(command))?;
+        batch.push(GraphCommand::Request(command))?;
     }
     let state = catalog.state();
     let entry = entry_after(Anchor { position: state.position, chain: state.chain }, batch)?;
-    catalog.apply_any(&[entry], |_| None)?;
+    catalog.apply(&[entry], |_| None)?;
     Ok(())
 }
 

@@ -69,7 +69,7 @@ pub(super) fn raise_sequences(catalog: &mut Catalog<Arc<dyn Table>>, backup_time
         if !changes.is_empty() {
             let state = catalog.state();
             let entry = reference_entry(Anchor { position: state.position, chain: state.chain }, changes)?;
-            catalog.apply_any(&[entry], |_| None)?;
+            catalog.apply(&[entry], |_| None)?;
         }
         after = page.next;
         if after.is_none() {

@@ -8,9 +8,8 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use async_trait::async_trait;
 use blockraft_catalog::cold::{ColdChange, ColdCommand, Stamp, Tier};
-use blockraft_catalog::table::Table;
 use blockraft_catalog::{
-    AnyCommand, AnyOutcome, AnyRequest, BatchBuilder, BatchLimits, Catalog, GraphCommand, GraphOutcome,
+    AnyCommand, AnyOutcome, BatchBuilder, BatchLimits, Catalog, GraphCommand, GraphOutcome, Request, Table,
 };
 use blockraft_cold::{ColdError, ColdPolicy, Folder, Host, Rows, pack_key};
 use blockraft_types::{BodyDigest, Entry, EntryHead, EntryKind, Position};
@@ -34,13 +33,13 @@ impl OfflineHost {
 
     pub(super) fn apply(&self, command: AnyCommand) -> Result<Option<AnyOutcome>, anyhow::Error> {
         let mut batch = BatchBuilder::new(BatchLimits::default());
-        batch.push_any(AnyRequest { turn: None, command })?;
+        batch.push(Request { turn: None, command })?;
         let (body, mut catalog) = (batch.finish(), self.catalog.lock());
         let state = catalog.state();
         let position = Position { index: state.position.index.next(), ..state.position };
         let length = u32::try_from(body.len())?;
         let head = EntryHead::chained(state.chain, position, EntryKind::Command, length, BodyDigest::of(&body));
-        let applied = catalog.apply_any(&[Entry { head, body }], |_| None)?;
+        let applied = catalog.apply(&[Entry { head, body }], |_| None)?;
         Ok(applied.into_iter().flat_map(|applied| applied.outcomes).next())
     }
 }

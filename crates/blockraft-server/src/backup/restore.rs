@@ -285,7 +285,7 @@ fn record_ancestor(catalog: &mut RestoredCatalog, backup: &Backup) -> Result<(),
     let name = Label::new(format!("{ANCESTOR_REFERENCES}{}", backup.cluster))?;
     let change = ReferenceChange { name, expected: None, target: Some(Target::of_record(&backup.position)?) };
     let CatalogState { position, chain, .. } = catalog.state();
-    catalog.apply_any(&[expiry_pause::reference_entry(Anchor { position, chain }, [change])?], |_| None)?;
+    catalog.apply(&[expiry_pause::reference_entry(Anchor { position, chain }, [change])?], |_| None)?;
     Ok(())
 }
 

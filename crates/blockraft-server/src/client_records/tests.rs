@@ -40,7 +40,7 @@ fn records_have_their_golden_bytes_below_the_prefix_that_a_restore_drops() {
     assert_eq!(format!("{KEYS}{name}"), format!("blockraft/client/key/laptop/{}", "ab".repeat(32)));
     assert_eq!(Vec::from(target.clone()), [&[1, 0x55, 0, 37, 1, 1, 0xac, 2, 1][..], &[0xcd; 32]].concat());
     assert_eq!(KeyRecord::of_reference(&name, &target), Some(record(0xab, 300)));
-    assert!(KEYS.starts_with(Reserved::CLIENTS) && IN_USE.starts_with(Reserved::CLIENTS));
+    assert!(KEYS.starts_with(Reserved::Client.prefix()) && IN_USE.starts_with(Reserved::Client.prefix()));
 
     let copied = [
         CopiedRecord { record: record(0xab, 300), is_revoked: false },

@@ -4,11 +4,10 @@ use std::collections::BTreeMap;
 
 use blockraft_blocks::{Block, Multihash};
 use blockraft_catalog::Target;
-use blockraft_catalog::settings_records::DENYLIST_PIN;
+use blockraft_catalog::settings_records::{DENYLIST_PIN, Head, SETTINGS, SHORT_VALUE_BYTES_MAX};
 use blockraft_client::{
     Client, Consistency, GraphError, OnUnknown, PinExtent, PinOptions, PutError, UnpinExtents, UnpinOptions,
 };
-use blockraft_member::settings_records::{Head, SETTINGS, SHORT_VALUE_BYTES_MAX};
 use blockraft_member::settings_store::Found;
 use tracing::debug;
 

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use blockraft_catalog::Target;
+use blockraft_catalog::settings_records::Head;
 use blockraft_client::reports::Asked;
 use blockraft_client::{Client, Consistency, GraphError, ListedReference};
-use blockraft_member::settings_records::Head;
 use blockraft_node::settings_gate::SETTINGS;
 use blockraft_node::token::TOKENS;
 use blockraft_types::NodeId;
@@ -92,7 +92,7 @@ fn compare(members: &BTreeMap<NodeId, Vec<Stance>>, is_set: impl Fn(&str) -> boo
 
 #[cfg(test)]
 mod tests {
-    use blockraft_member::settings_records::cid_of;
+    use blockraft_catalog::settings_records::cid_of;
     use blockraft_types::NodeId;
 
     use super::compare;

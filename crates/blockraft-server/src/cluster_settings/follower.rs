@@ -9,8 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use blockraft_catalog::settings_records::{Head, SHORT_VALUE_BYTES_MAX, Stored, VALUE_BYTES_MAX};
 use blockraft_http::{ActiveDenylist, Hosts};
-use blockraft_member::settings_records::{Head, SHORT_VALUE_BYTES_MAX, Stored, VALUE_BYTES_MAX};
 use blockraft_node::settings_gate::{SETTINGS, SettingsWatch};
 use blockraft_node::{ColdPolicy, Consistency, Node, ReadError};
 use blockraft_types::LogIndex;

@@ -100,7 +100,7 @@ const SALT_BYTES: usize = 16;
 
 const CHUNK_BYTES: usize = (1 << 20) - SALT_BYTES;
 
-const CHUNKS_MAX: usize = blockraft_member::settings_records::VALUE_BYTES_MAX.div_ceil(CHUNK_BYTES);
+const CHUNKS_MAX: usize = blockraft_catalog::settings_records::VALUE_BYTES_MAX.div_ceil(CHUNK_BYTES);
 
 #[cfg(test)]
 mod tests {

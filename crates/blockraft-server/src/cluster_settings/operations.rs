@@ -4,9 +4,9 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use blockraft_catalog::Target;
+use blockraft_catalog::settings_records::{PIN_EXPIRY_PAUSED, SHORT_VALUE_BYTES_MAX, VALUE_BYTES_MAX};
 use blockraft_client::{Client, Consistency, GraphError};
 use blockraft_http::{Denylist, Hosts};
-use blockraft_member::settings_records::{PIN_EXPIRY_PAUSED, SHORT_VALUE_BYTES_MAX, VALUE_BYTES_MAX};
 use blockraft_member::settings_store::{self, Found};
 use tokio::time::{Instant, sleep};
 

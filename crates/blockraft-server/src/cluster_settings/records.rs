@@ -19,4 +19,4 @@ pub(super) const STANCES: &str = Reserved::MemberSettings.prefix();
 pub(super) const NO_GATEWAY: &str = Reserved::NoGateway.prefix();
 
 /// The node's id follows. The reference exists while owners have tokens, and the member needs none on loopback.
-pub(super) const OPEN_LOOPBACK: &str = Reserved::OPEN_LOOPBACK;
+pub(super) const OPEN_LOOPBACK: &str = Reserved::OpenLoopback.prefix();

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use blockraft_blocks::{HashCode, Multihash};
+use blockraft_catalog::settings_records::cid_of;
 use blockraft_catalog::{Label, ReferenceChange, Target};
 use blockraft_http::{ActiveDenylist, Hosts};
-use blockraft_member::settings_records::cid_of;
 use blockraft_node::token::{TOKENS, Token};
 use blockraft_node::{Consistency, Node};
 use tokio::sync::watch;

@@ -89,7 +89,7 @@ fn decode(listing: &Listing) -> Names {
     listing.iter().filter_map(named).collect()
 }
 
-const PREFIX: &str = Reserved::MEMBER_NAMES;
+const PREFIX: &str = Reserved::MemberName.prefix();
 
 const INTERVAL: Duration = Duration::from_secs(1);
 const READ_TIMEOUT: Duration = Duration::from_secs(2);

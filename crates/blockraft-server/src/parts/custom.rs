@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use blockraft_blocks::BlockStore;
-use blockraft_catalog::table::Table;
+use blockraft_catalog::Table;
 use blockraft_log::LogStore;
 use blockraft_node::BucketOpener;
 use blockraft_transport::{Peer, Transport};

@@ -5,8 +5,9 @@ use std::fs;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use blockraft_catalog::{KeyRange, Table};
+use blockraft_catalog::Table;
 use blockraft_node::{Consistency, Node};
+use blockraft_table::KeyRange;
 use blockraft_table_rocksdb::Health;
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};

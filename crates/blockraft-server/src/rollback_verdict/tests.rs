@@ -2,8 +2,8 @@ use std::fs;
 use std::sync::Arc;
 
 use anyhow::{Context, anyhow};
-use blockraft_member::high_water::HighWaterMark;
-use blockraft_member::rollback_check::RolledBack;
+use blockraft_driver::high_water::HighWaterMark;
+use blockraft_driver::rollback_check::RolledBack;
 use blockraft_node::{StartError, StopReason};
 use blockraft_types::{LogIndex, NodeId, Term};
 use tempfile::tempdir;

@@ -4,8 +4,8 @@ use std::fs;
 use std::path::Path;
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
+use blockraft_catalog::settings_records::{PARTS, SETTINGS, SHORT_VALUE_BYTES_MAX};
 use blockraft_client::{Client, ClientConfig, ReferenceChange};
-use blockraft_member::settings_records::{PARTS, SETTINGS, SHORT_VALUE_BYTES_MAX};
 use blockraft_node::swarm::Sharing;
 use blockraft_node::{CollectionMode, Consistency};
 use futures::FutureExt;

@@ -5,11 +5,12 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use blockraft_blocks::hooked::Hooks;
 use blockraft_blocks::{BlockStore, Multihash, ReadError};
-use blockraft_catalog::table::{self, KeyRange, Pair, Table, View, WriteBatch};
+use blockraft_catalog::Table;
 use blockraft_log::{
     Anchor, Batch, CompactError, CreateGroupError, LoadError, LogReader, LogState, LogStore, PersistError, ResetError,
     WriteTotals,
 };
+use blockraft_table::table::{self, KeyRange, Pair, View, WriteBatch};
 use blockraft_types::{GroupId, LogIndex, PersistReceipt};
 
 /// One counter for each kind of [`Work`]. Clones share them.

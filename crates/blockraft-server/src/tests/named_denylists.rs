@@ -6,9 +6,8 @@ use std::sync::Arc;
 
 use blockraft_blocks::{Cid, Codec, Multihash};
 use blockraft_catalog::ClusterVersion;
-use blockraft_catalog::settings_records::DENYLIST_PIN;
+use blockraft_catalog::settings_records::{DENYLIST_PIN, PART_BYTES, PARTS};
 use blockraft_client::{Client, ClientConfig, CollectPurpose, Consistency, GraphError, UnpinExtents, UnpinOptions};
-use blockraft_member::settings_records::{PART_BYTES, PARTS};
 use blockraft_transport::hooked::{Hooked, Hooks};
 use blockraft_transport::{Network, SendError, Transport};
 use blockraft_types::NodeId;

@@ -168,12 +168,12 @@ impl Host for HeirHost {
 
     async fn commit(&self, command: ColdCommand) -> Result<Option<Stamp>, ColdError> {
         let mut batch = BatchBuilder::new(BatchLimits::default());
-        batch.push_any(GraphCommand::Cold(command)).map_err(|error| ColdError::Local(error.to_string()))?;
+        batch.push(GraphCommand::Cold(command)).map_err(|error| ColdError::Local(error.to_string()))?;
         let (body, state) = (batch.finish(), self.rows.state());
         let (position, digest) =
             (Position { index: state.position.index.next(), ..state.position }, BodyDigest::of(&body));
         let head = EntryHead::chained(state.chain, position, EntryKind::Command, body.len() as u32, digest);
-        let applied = self.catalog.lock().apply_any(&[Entry { head, body }], |_| None);
+        let applied = self.catalog.lock().apply(&[Entry { head, body }], |_| None);
         let applied = applied.map_err(|error| ColdError::Local(error.to_string()))?;
         let outcome = applied.into_iter().flat_map(|entry| entry.outcomes).next();
         Ok(if let Some(AnyOutcome::Graph(GraphOutcome::ColdDone { stamp })) = outcome { Some(stamp) } else { None })

@@ -73,7 +73,7 @@ impl Truth {
         (oracle, objects): (&Oracle, &Objects),
         marks: &mut Marks,
     ) -> Verdict {
-        let applied = self.catalog.apply_any(core::slice::from_ref(entry), |_| None);
+        let applied = self.catalog.apply(core::slice::from_ref(entry), |_| None);
         let applied = applied.map_err(|error| (Law::StateMachineSafety, error.to_string()))?;
         let before = core::mem::replace(&mut self.tier, self.rows.tier().ok().and_then(|tier| tier.value));
         let (before, outcomes) = (before.unwrap_or_default(), applied.into_iter().flat_map(|entry| entry.outcomes));
@@ -86,7 +86,7 @@ impl Truth {
             return Ok(());
         }
         self.outcomes.insert(entry.head.position.index, outcomes.clone());
-        for (request, outcome) in batch::decode_any(&entry.body).unwrap_or_default().into_iter().zip(outcomes) {
+        for (request, outcome) in batch::decode(&entry.body).unwrap_or_default().into_iter().zip(outcomes) {
             let AnyCommand::Graph(GraphCommand::Cold(command)) = request.command else { continue };
             if outcome != AnyOutcome::Graph(GraphOutcome::ColdRefused) {
                 if let ColdChange::Locate(pack, _) = command.change {

@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use blockraft_blocks::{Block, HashCode};
 use blockraft_catalog::batch::{self, BatchLimits};
-use blockraft_catalog::table::Table;
-use blockraft_catalog::{Command, MemoryTable};
+use blockraft_catalog::{Command, MemoryTable, Table};
 use blockraft_core::Restored;
 use blockraft_driver::{Effect, Event, OpenGate, Replica, ReplicaOptions};
 use blockraft_member::consistency::Consistency;
@@ -47,7 +46,7 @@ fn asks_anew() -> bool {
     let position = Position { term: Term(1), index: LogIndex(1) };
     let digest = BodyDigest::of(&body);
     let head = EntryHead::chained(genesis, position, EntryKind::Command, body.len() as u32, digest);
-    catalog.apply(&Entry { head, body }).expect("it is the first entry");
+    catalog.apply(&[Entry { head, body }], |_| None).expect("it is the first entry");
     let (rows, freshness) = (catalog.reader(), Freshness::new(Duration::from_millis(100)));
     let sight = |millis| Sight { rows: &rows, freshness: &freshness, now: Moment(Duration::from_millis(millis)) };
     freshness.prove(Moment(Duration::ZERO));

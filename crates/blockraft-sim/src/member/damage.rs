@@ -1,8 +1,8 @@
 //! Loss of promised state: a node's disks are wiped, roll back, or lose the end of the log.
 
 use blockraft_catalog::MemoryTable;
+use blockraft_driver::high_water::HighWaterMark;
 use blockraft_log::MemoryDisk;
-use blockraft_member::high_water::HighWaterMark;
 
 use crate::block_disk::BlockDisk;
 use crate::happening::What;

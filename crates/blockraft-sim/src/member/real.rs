@@ -5,9 +5,9 @@ use core::time::Duration;
 
 use blockraft_core::RestoreError;
 use blockraft_driver::DriverConfig;
+use blockraft_driver::high_water::HighWaterMarks;
+use blockraft_driver::rollback_check::RolledBack;
 use blockraft_log::Reached;
-use blockraft_member::high_water::HighWaterMarks;
-use blockraft_member::rollback_check::RolledBack;
 use blockraft_node::{NodeConfig, NodeLimits, Origin, StartError, StopReason};
 use blockraft_types::MembershipChange;
 use tokio::time::timeout;

@@ -1,6 +1,6 @@
 //! The end of a node with rolled-back disks, and its restarts by a supervisor.
 
-use blockraft_member::rollback_check::RolledBack;
+use blockraft_driver::rollback_check::RolledBack;
 
 use crate::happening::What;
 use crate::law::Law;

@@ -2,7 +2,7 @@
 //!
 //! The counts need no help from the nodes, but can't tell equal writes apart. [`Origins`](crate::origins::Origins) can.
 
-use blockraft_catalog::{AnyCommand, AnyRequest, Command, Settled};
+use blockraft_catalog::{AnyCommand, Command, Request, Settled};
 use blockraft_types::LogIndex;
 
 use crate::law::{Law, Verdict, demand};
@@ -28,7 +28,7 @@ impl Oracle {
         })
     }
 
-    pub(super) fn count_write(&mut self, request: &AnyRequest, index: LogIndex) -> Verdict {
+    pub(super) fn count_write(&mut self, request: &Request, index: LogIndex) -> Verdict {
         self.judge_unmatched(write_in(request), Law::AtMostOnce, |unmatched| unmatched.entries.push(index))
     }
 
@@ -70,7 +70,7 @@ fn write_of(wanted: &Wanted) -> Option<AnyCommand> {
     })
 }
 
-fn write_in(request: &AnyRequest) -> Option<AnyCommand> {
+fn write_in(request: &Request) -> Option<AnyCommand> {
     let mut command = request.command.clone();
     if let AnyCommand::Basic(Command::Put { inline, .. }) = &mut command {
         *inline = None;

@@ -3,9 +3,9 @@
 use blockraft_catalog::cold::ColdChange;
 use blockraft_catalog::{AnyCommand, Command, GraphCommand, LifetimeCommand, Outcome, RequestCommand, Settled, batch};
 use blockraft_exchange::message::BulkHeader;
+use blockraft_frames::node::{self, ForwardReply, ForwardResult, NodeMessage, NotProposed, ReadIndexReply};
+use blockraft_frames::{Kind, frame};
 use blockraft_types::Entry;
-use blockraft_wire::node::{self, ForwardReply, ForwardResult, NodeMessage, NotProposed, ReadIndexReply};
-use blockraft_wire::{Kind, frame};
 use bytes::Bytes;
 
 use crate::happening::Frame;
@@ -57,7 +57,7 @@ pub(crate) fn of_frame(frame: &Frame, boot: u64) -> Option<Mark> {
 /// For a frame that forwards a command which only the leader's background tasks make.
 pub(super) fn of_deposed_leader(frame: &Bytes) -> Option<Mark> {
     let NodeMessage::Forward(forward) = node::decode(frame.clone()).ok()? else { return None };
-    batch::decode_any(&forward.commands).ok()?.into_iter().find_map(|request| match request.command {
+    batch::decode(&forward.commands).ok()?.into_iter().find_map(|request| match request.command {
         AnyCommand::Graph(GraphCommand::Cold(command)) => matches!(
             command.change,
             ColdChange::Enqueue(..)
@@ -80,7 +80,7 @@ pub(crate) fn count_entry(stage: &mut Stage, entry: &Entry, outcomes: &[Settled]
     if 1 < outcomes.len() {
         stage.meet(Mark::SharedEntry);
     }
-    for (request, settled) in batch::decode_any(&entry.body).unwrap_or_default().into_iter().zip(outcomes) {
+    for (request, settled) in batch::decode(&entry.body).unwrap_or_default().into_iter().zip(outcomes) {
         if settled.position != entry.head.position {
             stage.meet(Mark::AnsweredFromTable);
         } else if let AnyCommand::Basic(Command::Put { multihash, length, inline }) = request.command {

@@ -5,12 +5,12 @@ use std::sync::{Arc, OnceLock};
 
 use blockraft_catalog::MemoryTable;
 use blockraft_exchange::message::BulkHeader;
+use blockraft_frames::{Kind, frame};
 use blockraft_log::{FailingWrite, FaultyLog, LogFaults, MemoryLog, Reached};
 use blockraft_node::simulation::{Process, TaskId, Work};
 use blockraft_node::start::start_inspected;
 use blockraft_node::{Node, NodeConfig, Parts, StopReason};
 use blockraft_types::NodeId;
-use blockraft_wire::{Kind, frame};
 use tokio::sync::Notify;
 use tokio::time::timeout;
 

@@ -2,7 +2,7 @@
 
 use blockraft_blocks::{Block, HashCode};
 use blockraft_catalog::{
-    AnyOutcome, AnyRequest, BatchBuilder, BatchLimits, Catalog, Command, GraphCommand, MemoryTable, NewPin, PinRoot,
+    AnyOutcome, BatchBuilder, BatchLimits, Catalog, Command, GraphCommand, MemoryTable, NewPin, PinRoot, Request,
     RequestCommand, SessionLimits, StepLimits,
 };
 use blockraft_member::write_course::Done;
@@ -36,22 +36,22 @@ impl Pair {
 
     pub(super) fn commit(&mut self, wanted: Wanted) -> Result<End, (Law, String)> {
         let Self { catalog, oracle } = self;
-        let request: AnyRequest = match wanted {
+        let request: Request = match wanted {
             Wanted::Graph(command) => command.into(),
             Wanted::Command(command) => command.into(),
-            Wanted::Request(command, turn) => AnyRequest { turn, command: command.into() },
+            Wanted::Request(command, turn) => Request { turn, command: command.into() },
             Wanted::OpenSession => Command::OpenSession.into(),
             Wanted::Put(block, _) => Command::Put { multihash: *block.multihash(), length: 7, inline: None }.into(),
             other => panic!("the client asks for {other:?}"),
         };
         let index = oracle.len() as u64 + 1;
         let mut builder = BatchBuilder::new(BatchLimits::default());
-        builder.push_any(request).expect("one command fits");
+        builder.push(request).expect("one command fits");
         let (body, position) = (builder.finish(), Position { term: Term(1), index: LogIndex(index) });
         let (chain, digest) = (catalog.state().chain, BodyDigest::of(&body));
         let head = EntryHead::chained(chain, position, EntryKind::Command, body.len() as u32, digest);
         let entries = [Entry { head, body }];
-        let outcome = catalog.apply_any(&entries, |_| None).expect("it is the next entry")[0].outcomes[0];
+        let outcome = catalog.apply(&entries, |_| None).expect("it is the next entry")[0].outcomes[0];
         let audit = PinAudit::judged(&catalog.reader())?;
         oracle.applied(0, Term(1), &entries[0], &[outcome.settled(position)])?;
         oracle.judge_graph_outcomes(0, position, &[outcome])?;

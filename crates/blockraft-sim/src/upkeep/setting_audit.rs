@@ -2,8 +2,8 @@
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::Target;
+use blockraft_catalog::settings_records::{Head, SETTINGS, Stored};
 use blockraft_keeper::Rows;
-use blockraft_member::settings_records::{Head, SETTINGS, Stored};
 
 use crate::law::{Law, Verdict, demand};
 use crate::upkeep::library::Library;

@@ -3,8 +3,8 @@
 use core::cell::Cell;
 
 use blockraft_blocks::Cid;
+use blockraft_catalog::settings_records::{Head, SETTINGS};
 use blockraft_catalog::{Label, ReferenceChange, Target};
-use blockraft_member::settings_records::{Head, SETTINGS};
 use blockraft_member::settings_store::{Change, Failure, Store, read, unset, write};
 use blockraft_node::settings_gate::SettingsWatch;
 use blockraft_node::{Consistency, ReferenceError};

@@ -105,7 +105,7 @@ async fn read(node: &Node, consistency: Consistency) -> Result<Option<Target>, S
 }
 
 fn label() -> Label {
-    Label::new(format!("{}claim", Reserved::KEYS)).expect("the text is short")
+    Label::new(format!("{}claim", Reserved::IpnsKey.prefix())).expect("the text is short")
 }
 
 /// An attempt fails only if another member's claim succeeds.

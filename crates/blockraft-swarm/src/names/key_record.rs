@@ -43,7 +43,7 @@ impl KeyRecord {
     }
 
     pub(crate) async fn all(node: &Node, consistency: Consistency) -> Result<BTreeMap<PeerId, Stored>, SwarmError> {
-        references_by_id(node, Reserved::KEYS, consistency, Stored::of).await
+        references_by_id(node, Reserved::IpnsKey.prefix(), consistency, Stored::of).await
     }
 
     /// Makes this the key's record. Afterwards, this node's catalog has it.
@@ -89,7 +89,7 @@ impl Stored {
 }
 
 fn label(id: PeerId) -> Label {
-    Label::new(format!("{}{id}", Reserved::KEYS)).expect("a peer id is much shorter than a label may be")
+    Label::new(format!("{}{id}", Reserved::IpnsKey.prefix())).expect("a peer id is much shorter than a label may be")
 }
 
 const ATTEMPTS_MAX: usize = 8;

@@ -4,7 +4,7 @@ use std::fs;
 use std::ops::{Deref, DerefMut};
 use std::process::{Command, Stdio};
 
-use blockraft_node::high_water::{HighWaterMark, HighWaterMarks};
+use blockraft_driver::high_water::{HighWaterMark, HighWaterMarks};
 use blockraft_transport::Peer;
 use blockraft_types::{BootNonce, NodeId};
 use tempfile::TempDir;

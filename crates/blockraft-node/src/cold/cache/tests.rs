@@ -119,12 +119,12 @@ fn packs() -> Vec<Pack> {
     let reserve = ColdChange::Reserve { nonce: 0, length, written, seen: Stamp::ZERO, time: 0 };
     let attach = [ColdChange::Propose(Label::default()), ColdChange::Attach(Stamp::of(LogIndex(1), 0))];
     for change in attach.into_iter().chain(vec![reserve; 4]) {
-        batch.push_any(GraphCommand::Cold(ColdCommand { tier: 0, change })).unwrap();
+        batch.push(GraphCommand::Cold(ColdCommand { tier: 0, change })).unwrap();
     }
     let (body, position) = (batch.finish(), Position { term: Term(1), index: LogIndex(1) });
     let head = EntryHead::chained(genesis, position, EntryKind::Command, body.len() as u32, BodyDigest::of(&body));
     let mut catalog = Catalog::open(MemoryTable::new(), GroupId(0), genesis).unwrap();
-    catalog.apply(&Entry { head, body }).unwrap();
+    catalog.apply(&[Entry { head, body }], |_| None).unwrap();
     catalog.reader().packs(Stamp::ZERO, 4).unwrap()
 }
 

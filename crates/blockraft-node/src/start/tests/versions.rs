@@ -62,7 +62,7 @@ impl Member {
         let last = self.node.status().catalog.position.index;
         let entries = self.log.entries(self.group, LogIndex(1), last, u64::MAX).expect("the log isn't compacted");
         let entry = entries.iter().find(|entry| entry.head.kind == EntryKind::Command).expect("there is a command");
-        batch::decode_any(&entry.body).expect("a batch").remove(0).command
+        batch::decode(&entry.body).expect("a batch").remove(0).command
     }
 }
 

@@ -8,11 +8,11 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_catalog::batch::{BatchBuilder, BatchLimits};
-use blockraft_catalog::{AnyRequest, ClusterVersion, RequestCommand};
+use blockraft_catalog::{ClusterVersion, Request, RequestCommand};
+use blockraft_frames::node::NotProposed;
 use blockraft_member::forwarding::BatchFate;
 use blockraft_peers::Repeat;
 use blockraft_types::Role;
-use blockraft_wire::node::NotProposed;
 use bytes::Bytes;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::sleep;
@@ -79,7 +79,7 @@ fn raise(limits: BatchLimits) -> Bytes {
     };
     let mut batch = BatchBuilder::new(limits);
     let command = RequestCommand::RaiseVersion(ClusterVersion::NEWEST).into();
-    batch.push_any(AnyRequest { turn: None, command }).expect("an empty batch takes any short command");
+    batch.push(Request { turn: None, command }).expect("an empty batch takes any short command");
     batch.finish()
 }
 

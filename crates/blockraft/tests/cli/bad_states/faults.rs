@@ -2,8 +2,9 @@
 
 use std::fs;
 
-use blockraft_catalog::{Change, KeyRange, Table, WriteBatch};
+use blockraft_catalog::Table;
 use blockraft_catalog_rocksdb::{RocksTable, RocksTableOptions};
+use blockraft_table::{Change, KeyRange, WriteBatch};
 
 use super::cluster::Cluster;
 use crate::bucket::new_bucket;
