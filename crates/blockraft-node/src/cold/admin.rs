@@ -7,7 +7,6 @@ use blockraft_catalog::cold::{ColdChange, ColdCommand, Pack, Phase, Stamp, Tier}
 use blockraft_catalog::{Label, RowError};
 use blockraft_cold::{ColdError, ColdPolicy, Folder, Rows};
 use blockraft_member::consistency::Consistency;
-use blockraft_member::write_error::WriteError;
 use blockraft_types::NodeId;
 use blockraft_wire::client::{BucketOperation, BucketStatus};
 use futures::future::{BoxFuture, join};

@@ -25,9 +25,8 @@ use crate::swarm::janitor::Janitor;
 
 /// Reports the clock, and runs the chores whenever the node leads, until the node has stopped.
 pub(crate) async fn keep_pins(shared: Weak<Shared>) {
-    let Some((roles, reader)) = shared.upgrade().map(|shared| (shared.driver.roles(), shared.reader.clone())) else {
-        return;
-    };
+    let parts = shared.upgrade().map(|shared| (shared.driver.roles(), shared.reader.clone(), shared.writer.clone()));
+    let Some((roles, reader, writer)) = parts else { return };
     // The tasks choose their commands by reading the catalog, which an earlier release may have left without a pin index,
     // and with unconverted usage.
     if reader.await_version(ClusterVersion::NEWEST).await.is_err() {

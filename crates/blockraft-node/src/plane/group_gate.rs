@@ -4,7 +4,6 @@
 //! wake-ups, and are copied less often.
 
 use core::fmt;
-use std::sync::Arc;
 
 use blockraft_blocks::VouchedBlock;
 use blockraft_core::ProposalTicket;

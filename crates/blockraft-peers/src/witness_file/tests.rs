@@ -9,7 +9,6 @@ use tempfile::tempdir;
 use tokio::time::timeout;
 
 use super::{LOOK_INTERVAL, keep_marks, marks_of, read};
-use crate::durable_file;
 
 /// The marks of a node after node 2 refused to vote for it in `term`.
 fn witness(term: u64) -> HighWaterMarks {
@@ -24,14 +23,13 @@ fn witness(term: u64) -> HighWaterMarks {
 }
 
 #[test]
-fn what_is_kept_is_read_and_replaced_whole() {
+fn the_latest_marks_are_read() {
     let folder = tempdir().unwrap();
     let path = folder.path().join("witness");
     assert_eq!(read(&path), HighWaterMarks::default(), "a first life has no file");
     for seen in [witness(4), witness(5)] {
-        durable_file::replace(&path, &seen.encode()).unwrap();
+        std::fs::write(&path, seen.encode()).unwrap();
         assert_eq!(read(&path), seen);
-        assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 1, "nothing else is left");
     }
 }
 

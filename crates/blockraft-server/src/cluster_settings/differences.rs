@@ -11,7 +11,6 @@ use blockraft_node::token::TOKENS;
 use blockraft_types::NodeId;
 use serde::de::DeserializeOwned;
 
-use crate::cluster_settings::operations::is_pin_expiry_paused;
 use crate::cluster_settings::records::{NO_GATEWAY, OPEN_LOOPBACK, STANCES, Stance};
 use crate::cluster_settings::values::listed;
 use crate::settings::shared::{DENYLIST, KEYS};

@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use blockraft_client::{Client, InspectError};
+use blockraft_client::Client;
 use blockraft_types::NodeId;
 use blockraft_wire::client::SettingStatus;
 use futures::future::join_all;

@@ -1,7 +1,7 @@
 //! Reads and writes the values that the catalog holds, through a client.
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::settings_records::{PART_BYTES, PIN_EXPIRY_PAUSED, SHORT_VALUE_BYTES_MAX, VALUE_BYTES_MAX};
+use blockraft_catalog::settings_records::{PART_BYTES, VALUE_BYTES_MAX};
 use blockraft_client::{Client, Consistency, GraphError, ListedReference, ReferenceChange};
 use blockraft_member::settings_store::{self, Change, Failure, Found, Store};
 use blockraft_types::LogIndex;

@@ -1,27 +1,18 @@
 //! Tests of named denylists, and of lists that are stored as files.
 
-use std::collections::BTreeSet;
 use std::fs;
-use std::sync::Arc;
 
 use blockraft_blocks::{Cid, Codec, Multihash};
-use blockraft_catalog::ClusterVersion;
 use blockraft_catalog::settings_records::{DENYLIST_PIN, PART_BYTES, PARTS};
-use blockraft_client::{Client, ClientConfig, CollectPurpose, Consistency, GraphError, UnpinExtents, UnpinOptions};
-use blockraft_transport::hooked::{Hooked, Hooks};
-use blockraft_transport::{Network, SendError, Transport};
-use blockraft_types::NodeId;
-use bytes::Bytes;
-use futures::future::try_join_all;
+use blockraft_client::{Client, CollectPurpose, Consistency, UnpinExtents, UnpinOptions};
 
 use crate::Server;
 use crate::cluster_settings::{
     ClusterSettingError, DENYLIST, appended_rules, deny, deny_in, denylist_blocks, get, named_denylists, set, unset,
 };
-use crate::init::{self, InitOptions};
-use crate::location::lasting_address;
+use crate::init::{self};
 use crate::tests::cluster_settings::{admin, block, lone, status};
-use crate::tests::stored_cluster::{stop, until};
+use crate::tests::stored_cluster::until;
 
 const PUBLIC: &str = "http_denylist.public";
 

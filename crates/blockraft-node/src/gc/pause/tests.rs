@@ -177,7 +177,7 @@ async fn a_pause_ends_after_a_standstill_and_returns_with_progress() {
     let (node, guard) = (node_with_block().await, Guard::default());
     let pin = node.pin_set().place(order(root())).await.expect("placed");
     let pause = async |seconds| {
-        let (replica, mut garbage) = (At(node.shared.rows.clone(), seconds), [leaf(1).multihash].into());
+        let (replica, mut garbage) = (At(node.shared.reader.rows.clone(), seconds), [leaf(1).multihash].into());
         guard.spare(&replica, &mut garbage).await.expect("readable").map(|pause| pause.pin)
     };
     assert_eq!([pause(0).await, pause(119).await, pause(120).await], [Some(pin), Some(pin), None]);

@@ -19,7 +19,7 @@ fn repair_of(node: &Node) -> LogRepair {
     LogRepair {
         driver: shared.driver.clone(),
         blocks: Arc::clone(&shared.blocks),
-        rows: shared.rows.clone(),
+        rows: shared.reader.rows.clone(),
         inline: Arc::clone(&shared.inline),
         scrub: node.shared.reader.scrub.clone(),
     }
