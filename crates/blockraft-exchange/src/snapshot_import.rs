@@ -41,8 +41,10 @@ pub(crate) struct SnapshotImport {
     leftovers: Leftovers,
     /// The installed snapshot; the exporting peer keeps its log after the snapshot until the local log has caught up.
     followed: Option<Followed>,
-    imported: u64,
-    snapshot_blocks: u64,
+    /// The number of names that the state machine has stored since the start.
+    pub(crate) imported: u64,
+    /// The number of non-empty blocks of the current snapshot that it has stored.
+    pub(crate) snapshot_blocks: u64,
 }
 
 /// What the attempts since the first offer have met.
@@ -478,16 +480,6 @@ impl SnapshotImport {
 
     pub(crate) const fn unfit_bytes(&self) -> Option<u64> {
         self.setbacks.unfit_bytes
-    }
-
-    /// The number of names stored by the state machine.
-    pub(crate) const fn imported_names(&self) -> u64 {
-        self.imported
-    }
-
-    /// The number of non-empty blocks of the current snapshot that the state machine has stored.
-    pub(crate) const fn snapshot_blocks(&self) -> u64 {
-        self.snapshot_blocks
     }
 
     pub(crate) const fn is_idle(&self) -> bool {

@@ -191,7 +191,6 @@ pub use owners::OwnerError;
 pub use parts::Parts;
 #[doc(hidden)]
 pub use peers::cluster_health::ClusterHealth;
-pub use pins::attempt::Pinning;
 pub use pins::gradual_pins::{OpenedPin, PinProgress, ReleaseProgress};
 pub use pins::graph::{LinkError, PinError};
 pub use pins::listing::Covering;
@@ -200,6 +199,7 @@ pub use pins::order::{Order, OrderError};
 pub use pins::orders::PinState;
 pub use pins::pin_info::PinInfo;
 pub use pins::pin_set::PinSet;
+pub use pins::pin_set::Pinning;
 pub use pins::references::{Publication, PublishError, ReferenceError};
 pub use plane::exchange_frame::WIRE_VERSIONS;
 pub use read::batch::ReadBatch;

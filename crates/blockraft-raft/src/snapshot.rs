@@ -135,7 +135,7 @@ pub(crate) fn append_readable<T: Serialize + DeserializeOwned>(value: &T, bytes:
     let with_advice = |error: io::Error| io::Error::new(error.kind(), format!("{error}; {UNSUPPORTED}"));
     let bytes = append_encoded(value, bytes).map_err(with_advice)?;
     let decoded = decode::<T>(bytes.split_at(start).1).map_err(with_advice)?;
-    if have_same_variants(value, &decoded) { Ok(bytes) } else { Err(invalid::<T>("decode", &OTHER_VARIANT)) }
+    if have_same_variants(value, &decoded) { Ok(bytes) } else { Err(invalid::<T>("decode", OTHER_VARIANT)) }
 }
 
 pub(crate) fn encode<T: Serialize>(value: &T) -> io::Result<Vec<u8>> {

@@ -11,20 +11,8 @@ use crate::answer::{Answer, Written};
 use crate::node::Node;
 use crate::pins::gradual_pins::PinProgress;
 use crate::pins::graph::{PinError, RELEASE_TIME_MAX};
-use crate::pins::pin_set::PinSet;
+use crate::pins::pin_set::{PinSet, Pinning};
 use crate::write::once::foreign_outcome;
-
-/// The progress of a request for a pin.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Pinning {
-    /// The pin is set.
-    Done(Written),
-    /// The time is over. The links read so far are recorded, and the next call continues from there.
-    GoesOn {
-        /// The position of the last step.
-        position: Position,
-    },
-}
 
 impl PinSet {
     /// Follows a [`PinCourse`] until its answer.

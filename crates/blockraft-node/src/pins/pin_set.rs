@@ -13,10 +13,9 @@ use blockraft_wire::client::owner::OWNERS_MAX;
 use blockraft_wire::client::{OwnRemoval, PinOptions, PinOutcome, UnpinOptions};
 use tokio::time::Instant;
 
-use crate::answer::Answer;
+use crate::answer::{Answer, Written};
 use crate::gc::scoped_import::ScopedImport;
 use crate::node::Node;
-use crate::pins::attempt::Pinning;
 use crate::pins::graph::PinError;
 use crate::pins::options::{extent_of, new_pin, selection};
 use crate::pins::pin_info::PinInfo;
@@ -48,6 +47,18 @@ pub struct PinSet {
     pub(crate) expires: Option<u64>,
     /// The time of new pins, unless it is the present.
     pub(crate) time: Option<u64>,
+}
+
+/// The progress of a request for a pin.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Pinning {
+    /// The pin is set.
+    Done(Written),
+    /// The time is over. The links read so far are recorded, and the next call continues from there.
+    GoesOn {
+        /// The position of the last step.
+        position: Position,
+    },
 }
 
 impl Node {

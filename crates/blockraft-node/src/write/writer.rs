@@ -520,7 +520,7 @@ async fn propose_batches(
     limits: BatchLimits,
     mut pacer: Pacer,
 ) {
-    Box::pin(raise_version(queue, gathered, &proposer, limits)).await;
+    Box::pin(raise_version(queue, gathered, tell, &proposer, limits)).await;
     let batches = Arc::new(Semaphore::new(BATCHES_MAX));
     let writes = |submission: &Submission| writes_of(&submission.request);
     while let Ok(place) = Arc::clone(&batches).acquire_owned().await {

@@ -10,7 +10,7 @@ use crate::Server;
 use crate::cluster_settings::{
     ClusterSettingError, DENYLIST, appended_rules, deny, deny_in, denylist_blocks, get, named_denylists, set, unset,
 };
-use crate::init::{self};
+use crate::init;
 use crate::tests::cluster_settings::{admin, block, lone, status};
 use crate::tests::stored_cluster::until;
 

@@ -12,9 +12,9 @@ use tokio::time::Instant;
 use super::{Collector, LONG_PAUSE, Pause, Walk};
 use crate::gc::collection_policy::{Collection, CollectionMode, CollectionPolicy};
 use crate::node::Node;
-use crate::pins::attempt::Pinning;
 use crate::pins::graph::tests::{HOUR, attempt, block, file, is_there, leaf, lone_node, open, pin, root, unpin};
 use crate::pins::linking::LINK_READS_MAX;
+use crate::pins::pin_set::Pinning;
 use crate::testing::settle::until;
 use crate::testing::virtual_time;
 

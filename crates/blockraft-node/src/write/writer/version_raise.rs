@@ -11,6 +11,7 @@ use blockraft_catalog::batch::{BatchBuilder, BatchLimits};
 use blockraft_catalog::{ClusterVersion, Request, RequestCommand};
 use blockraft_frames::node::NotProposed;
 use blockraft_member::forwarding::BatchFate;
+use blockraft_member::write_batch::Submission;
 use blockraft_peers::Repeat;
 use blockraft_types::Role;
 use bytes::Bytes;
@@ -20,15 +21,16 @@ use tracing::{info, warn};
 
 use crate::peers::proposer::Proposer;
 use crate::runtime;
-use crate::write::writer::{Submission, tell};
 
 /// Returns once the newest version is committed, or the queue is closed. Commands wait in `gathered` and in the queue.
 ///
 /// A leader proposes the raise at once. Another node proposes it only if it has a command, since the leader may run
-/// 0.7.0, or this node may be behind. After a failure, the waiting commands are refused, and retry until their timeouts.
-pub(super) async fn raise_version(
-    queue: &mut mpsc::Receiver<Submission>,
-    gathered: &mut Vec<Submission>,
+/// 0.7.0, or this node may be behind. After a failure, the waiting commands are refused through `tell`,
+/// and retry until their timeouts.
+pub(super) async fn raise_version<T>(
+    queue: &mut mpsc::Receiver<Submission<T>>,
+    gathered: &mut Vec<Submission<T>>,
+    tell: fn(Vec<T>, &BatchFate),
     proposer: &Proposer,
     limits: BatchLimits,
 ) {
