@@ -92,7 +92,7 @@ impl Folder {
             epochs.push(Epoch(next));
         }
         let has_saved = states.keys().any(|id| is_of(&epochs, id));
-        // Older releases leave no notices, and neither does a takeover that failed early.
+        // There is no notice if an earlier release made the takeover, or if the takeover failed early.
         let mut is_intact = origin.map_or(!has_saved, |id| states.contains_key(&id));
         for epoch in epochs {
             is_intact &= !self.has_adopted(epoch).await?;

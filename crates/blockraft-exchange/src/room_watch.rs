@@ -4,8 +4,7 @@
 //! gets a *probe* now and then, a block of filler bytes. The refused block wouldn't do, since the store may have taken
 //! that block into its reserve.
 //!
-//! Meanwhile the node repeats a *notice* to its peers. The notice is a refusing receipt that answers no push, which
-//! earlier releases decode and ignore.
+//! Meanwhile the node repeats a *notice* to its peers. The notice is a refusing receipt that answers no push.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! An identity CID in the place of a pin's root, while a member runs a release without pins of such roots.
+//! Checks whether an identity CID links to stored blocks, and so needs a pin before a reference may point to it.
 
 use blockraft_blocks::Cid;
 use blockraft_graph::links::{LinksError, LinksLimits, stored};
@@ -9,9 +9,7 @@ use thiserror::Error;
 #[non_exhaustive]
 pub enum InlineRootError {
     /// The CID leads to a stored block.
-    #[error(
-        "an identity CID can't keep {below} until all members run 0.2.0: upgrade them, or store the root as a block, and pin that block"
-    )]
+    #[error("the identity CID links to the stored block {below}: pin the CID recursively first")]
     Stored {
         /// The first such block.
         below: Box<Cid>,

@@ -240,7 +240,7 @@ pub fn decode(frame: Bytes) -> Result<NodeMessage, DecodeError> {
     decode_with_state(frame).map(|(message, _)| message)
 }
 
-/// Writes a question for a read index with the asker's state. The first release can't read the frame.
+/// Writes a question for a read index with the asker's state.
 ///
 /// # Errors
 /// As [`encode`].

@@ -177,7 +177,7 @@ impl LinksLimits {
 }
 
 impl Default for LinksLimits {
-    /// 10,000 links and 512 KiB: the most that release 0.1.0 records of a block.
+    /// 10,000 links and 512 KiB.
     fn default() -> Self {
         Self { links_max: 10_000, bytes_max: 512 * 1024 }
     }

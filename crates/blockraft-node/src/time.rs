@@ -10,8 +10,7 @@ impl Node {
     /// The median of the voters' clocks. Count [expiries](crate::PinSet::expiring) from it, because this machine's clock
     /// may be wrong.
     ///
-    /// Falls back to this machine's clock until the node has read the clocks of a majority, which members of release
-    /// 0.4.0 don't tell.
+    /// Falls back to this machine's clock until the node has read the clocks of a majority.
     #[must_use]
     pub fn cluster_time(&self) -> ClusterTime {
         self.shared.reader.clock.time()

@@ -46,8 +46,7 @@ pub(crate) fn decode(body: &[u8]) -> io::Result<(BatchId, impl Iterator<Item = i
     Ok((BatchId { node, boot, sequence }, commands))
 }
 
-/// The entry at which members freeze their states for a comparison. No member executes a batch with the number zero, so
-/// releases that don't know markers skip it.
+/// The entry at which members freeze their states for a comparison. No member executes a batch with the number zero.
 pub(crate) fn marker(asker: NodeId, token: u64) -> Bytes {
     encode(BatchId { node: asker, boot: BootNonce(token), sequence: Sequence(0) }, core::iter::empty())
 }

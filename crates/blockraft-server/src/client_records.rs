@@ -8,7 +8,7 @@
 //! blockraft/client/member/ID               the fingerprint of the `admin` key that the member's volume holds now
 //! ```
 //!
-//! Older releases store these references without reading them. A restore drops them, since it creates a new CA.
+//! A restore drops these references, since it creates a new CA.
 
 pub(crate) mod record;
 pub(crate) mod replicate;
@@ -42,7 +42,7 @@ pub async fn keys_to_revoke(client: &Client, name: &ClientName) -> Result<Vec<Ke
     Ok(records.filter(|it| 0 <= it.validity.days_left() && !in_use.contains(&it.key)).map(|it| it.key).collect())
 }
 
-/// The members whose keys [`keys_to_revoke`] may miss, such as those of an older release.
+/// The members whose keys [`keys_to_revoke`] may miss, because they haven't replicated their records.
 ///
 /// Empty if no member replicates records, as in a cluster created by `init`.
 ///

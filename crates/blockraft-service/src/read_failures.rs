@@ -1,6 +1,6 @@
 //! The causes of the last failed reads, for clients that ask afterwards.
 //!
-//! The answer to a read has no room for a cause: clients of earlier releases couldn't decode it.
+//! The response to a read has no field for a cause, because clients of release 0.7.0 couldn't decode one.
 
 use std::collections::VecDeque;
 

@@ -52,7 +52,7 @@ impl OwnerChange {
 
 /// Whether `import` may belong to an upload with an odd number, whose block was last charged at `announced`.
 pub(crate) fn may_keep(import: ImportId, upload: u64, announced: LogIndex) -> bool {
-    // Release 0.4.0 draws random numbers, which almost never name an earlier entry.
+    // Uploads that release 0.4.0 logged have random numbers, which almost never name an earlier entry.
     let names_import = (1..=announced.0).contains(&(upload >> IMPORT_NUMBER_BITS));
     if names_import { OwnerChange::upload_of(import) == upload } else { import.opened <= announced }
 }

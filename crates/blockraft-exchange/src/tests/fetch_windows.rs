@@ -54,7 +54,7 @@ fn single_fetches_leave_the_window_narrow() {
     assert_eq!(desk.round_trip(0, 0), 16);
 }
 
-/// Release 0.1.0 serves 32 fetches at a time.
+/// The peer serves only 32 fetches at a time.
 #[test]
 fn a_busy_peer_is_not_flooded() {
     let mut desk = behind(1_000);

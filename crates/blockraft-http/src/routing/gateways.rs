@@ -87,7 +87,6 @@ pub(crate) async fn announce(served: &Served) -> Infallible {
         if let Ok(known) = node.reference(name.clone(), Consistency::Local).await {
             let expected = known.value.map(|reference| reference.target);
             let change = ReferenceChange { name: name.clone(), expected, target: target.clone() };
-            // With a member of the first release, there are no references yet.
             if change.expected != change.target
                 && let Err(error) = node.change_reference(change).await
             {

@@ -2,8 +2,8 @@
 //!
 //! One task reads the control lane and never waits for anything else. Several tasks read the bulk lane and check the
 //! blocks. Members trust each other's hashes: the sender has hashed the bytes after taking their checksum, and the
-//! receiver refuses bytes with another checksum. Blocks without a checksum, sent by the first release, are hashed. If
-//! the block store keeps no checksums, all blocks are hashed.
+//! receiver refuses bytes with another checksum. Blocks that arrive without a checksum are hashed. If the block
+//! store keeps no checksums, all blocks are hashed.
 
 use std::sync::Arc;
 

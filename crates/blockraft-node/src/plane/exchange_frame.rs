@@ -146,8 +146,7 @@ fn decode_group<T: DeserializeOwned>(frame: Bytes, what: &'static str) -> Result
     Ok(members)
 }
 
-/// Writes the header of a bulk transfer, with the checksum taken before the block was hashed. Only peers of version
-/// [`CHECKSUMS_SINCE`] can read a checksum.
+/// Writes the header of a bulk transfer, with the checksum taken before the block was hashed.
 pub(crate) fn encode_bulk_header(header: &BulkHeader, checksum: Option<u32>) -> Result<Bytes, EncodeError> {
     let checksum = checksum.map(|checksum| Bytes::copy_from_slice(&checksum.to_le_bytes()));
     frame::encode(Kind::Exchange, header, checksum.into_iter().collect()).map(frame::Frame::into_contiguous)

@@ -41,7 +41,7 @@ pub enum KeyRequest {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum KeyResponse {
-    /// The member has no swarm, or its release doesn't replicate keys.
+    /// The member has no swarm.
     Unsupported,
     /// Some of the requested keys; none if the member has none of them.
     Keys(Vec<PrivateKey>),

@@ -87,7 +87,7 @@ pub(crate) const KEYS: &str = "blockraft/client/key/";
 /// A member's id follows.
 pub(crate) const IN_USE: &str = "blockraft/client/member/";
 
-/// The copy's name in `issued/`. Older releases read only the `.pem` files there.
+/// The copy's name in `issued/`.
 pub(crate) const COPY: &str = "cluster.txt";
 
 const FIRST_LINE: &str = "# blockraft client keys 1";

@@ -1,8 +1,7 @@
 //! How a large denylist is stored as a file in the block store.
 //!
 //! The list's value is then one line that names the file's root, followed by the rules that were appended since. That
-//! line is a valid rule, so release 0.4.0 can append to the list too, and counts the line as a lifted takedown when it
-//! replaces the list.
+//! line is itself a valid rule.
 //!
 //! A second value, the *index*, names the blocks of every file that may exist for the list. The index is itself a
 //! denylist, and is written before the blocks, so they are never served or announced.

@@ -1,6 +1,6 @@
 //! Replicates the members' names, so that a member is named even if it is down and no running member lists it.
 //!
-//! The reference `blockraft/member/ID` has the name as its record. Older releases store it without reading it.
+//! The reference `blockraft/member/ID` has the name as its record.
 
 use core::time::Duration;
 use std::collections::BTreeMap;

@@ -3,7 +3,7 @@
 //! A compare-and-swap covers one reference, but a name must be unique among all [`KeyRecord`]s. So a member reads the
 //! last claim, checks that no live record has the name, and replaces that claim with its own. This fails if any name was
 //! claimed in between. Whoever reads a claim first copies it into the key's record, so a member that crashes after its
-//! claim blocks nobody. Release 0.6.0 ignores the reference, and reads only the records.
+//! claim blocks nobody.
 
 use blockraft_catalog::{Label, ReferenceChange, Reserved, Target};
 use blockraft_node::swarm::SwarmError;

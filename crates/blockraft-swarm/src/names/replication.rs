@@ -2,14 +2,14 @@
 //!
 //! The catalog has one [`KeyRecord`] per key: its name, and whether it is deleted. The private key travels only over the
 //! authenticated connections between members, so it is in no log, snapshot, bucket or unencrypted backup. Records are
-//! plain references, which older releases replicate without reading them.
+//! plain references.
 //!
 //! Every second, each member makes its files agree with the records. It deletes the files of deleted keys, renames
 //! misnamed files, adds a record for each file that has none, and fetches the keys that it lacks. So it doesn't matter
 //! how a key file came to be. A peer key (`self`) is replicated only once a name is published under it.
 //!
 //! A client's new key or rename gets its name through a [`KeyClaim`], so a name has one key. Several records have the
-//! same name only because of release 0.6.0 or older, or of a key file that was copied in. The verdict reports that.
+//! same name only if release 0.6.0 or earlier stored them, or a key file was copied in. The verdict reports that.
 //!
 //! # Why no key is lost
 //!
@@ -24,7 +24,7 @@
 //! - No file is overwritten. Where another key has the name, a key is stored under its [`second_name`]. It keeps that
 //!   name when the first becomes free, because requests name keys, and a late removal must not hit the other key.
 //! - A new key is acknowledged once a majority of the voters has it on disk, so it survives the loss of a minority.
-//!   Voters that can't hold keys (no swarm, or an older release) count as having it, or no key could be created.
+//!   Voters without a swarm can't hold keys, and count as having it, or no key could be created.
 //!
 //! # Why a deleted key stays deleted
 //!

@@ -96,7 +96,7 @@ fn a_revocation_says_which_keys_it_may_miss() {
     let unreadable = deployment.exec(1, "lost-key add laptop --ca volume-1");
     assert!(unreadable.code != 0 && unreadable.stderr.contains("laptop.pem"), "{}", unreadable.stderr);
 
-    // Without `admin` credentials, a member looks like one of release 0.5.0.
+    // Without `admin` credentials, a member doesn't replicate its client records.
     fs::remove_file(deployment.volume(2).join("client/client.pem")).unwrap();
     let warns = || deployment.exec(0, "lost-key add laptop").stderr.contains("node 3 hasn't replicated its client");
     wait_until("warning of the member", PATIENCE, warns);

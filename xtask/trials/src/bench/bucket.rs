@@ -148,7 +148,7 @@ impl BucketBench {
             self.pace(&mut side.readers(ballast)[1])?;
             await_idle(&side.ids(), side.members.folder())?;
             let traffic = side.tenant.status(0)?.traffic;
-            // Returning blocks take less than 3/4 of the room. In older releases, none return.
+            // Returning blocks take less than 3/4 of the room.
             if traffic.evicted_bytes == 0 || self.cold_mib.min(self.local_mib * 3 / 4) << 20 <= traffic.evicted_bytes {
                 return Ok(traffic.read_bytes);
             }

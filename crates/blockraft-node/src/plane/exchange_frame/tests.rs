@@ -27,9 +27,8 @@ fn a_checksum_of_another_length_is_refused() {
     assert!(matches!(decode_transfer(frame), Err(DecodeError::Bodies { .. })));
 }
 
-/// The first release refuses a header with trailing bytes as malformed.
 #[test]
-fn without_a_checksum_the_header_is_what_the_first_release_reads() {
+fn without_a_checksum_the_header_has_no_trailing_bytes() {
     let frame = encode_bulk_header(&header(), None).unwrap();
     let (read, behind): (BulkHeader, Bytes) = frame::decode(Kind::Exchange, frame).unwrap();
     assert_eq!((read, behind.len()), (header(), 0));
@@ -45,7 +44,7 @@ fn messages_come_back_whether_they_share_a_frame_or_not() {
     let mut messages: Vec<Message> = (0..GROUP_MEMBERS_MAX as u64).map(message).collect();
     let frame = encode_messages(messages.clone()).unwrap();
     assert_eq!(decode_messages(frame.clone()).unwrap(), messages);
-    // A peer without groups refuses the frame, and never misreads it as a single message.
+    // The frame can't be misread as a single message.
     assert!(frame::decode::<Message>(Kind::Exchange, frame).is_err());
     messages.push(message(0));
     let refused = decode_messages(encode_messages(messages).unwrap());
