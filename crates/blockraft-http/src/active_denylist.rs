@@ -41,11 +41,6 @@ impl ActiveDenylist {
         let _old = std::mem::replace(&mut self.0.write().own, Arc::new(list));
     }
 
-    /// Replaces the cluster's list, which holds in addition to the server's own.
-    pub fn replace_of_cluster(&self, list: Denylist) {
-        self.replace_named("", Some(list));
-    }
-
     /// Replaces or removes one of the cluster's lists.
     #[doc(hidden)]
     pub fn replace_named(&self, name: &str, list: Option<Denylist>) {

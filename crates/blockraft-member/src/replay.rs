@@ -5,11 +5,9 @@
 
 use std::sync::Arc;
 
-use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::store::ReadError as StoreReadError;
 use blockraft_blocks::{BlockStore, Lookup, Multihash, VouchedBlock};
-use blockraft_catalog::moment::RowError;
-use blockraft_catalog::{CatalogReader, Row, Table};
+use blockraft_catalog::{CatalogReader, Table};
 use blockraft_exchange::payload::Named;
 use blockraft_exchange::{Exchange, Input};
 use blockraft_log::{LogReader, LogState, ReadError};
@@ -144,20 +142,6 @@ fn inlined(entries: &[Entry], bodies: &[Decoded], applied: LogIndex) -> Vec<(Log
     let indexes = entries.iter().map(|entry| entry.head.position.index);
     let applied = indexes.zip(bodies).filter(|(index, _)| *index <= applied);
     applied.flat_map(|(index, body)| body.inlined().iter().map(move |block| (index, block.clone()))).collect()
-}
-
-/// The next blocks of the catalog after `after`, and the `after` for the next page; `None` after the last page.
-///
-/// # Errors
-/// The catalog can't be read.
-pub fn page_of_rows(
-    rows: &CatalogReader<Arc<dyn Table>>,
-    after: Option<Multihash>,
-) -> Result<(Vec<Spoken>, Option<Multihash>), RowError> {
-    let page = rows.list(after, LIST_LIMIT_MAX)?.value;
-    let spoken =
-        |(name, row): (Multihash, Row)| Spoken { named: Named { name, length: row.length }, index: row.created.index };
-    Ok((page.rows.into_iter().map(spoken).collect(), page.next))
 }
 
 /// The blocks in `spoken` that the store lacks.

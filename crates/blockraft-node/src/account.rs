@@ -49,7 +49,6 @@ struct OwnerAccount {
     /// Each put holds a read lock, so that a refund comes after all puts.
     has_failed: RwLock<bool>,
     has_collected: AtomicBool,
-    ends_with_pin: AtomicBool,
 }
 
 /// What becomes of the charges of an upload.
@@ -107,7 +106,6 @@ impl Account {
             names: parking_lot::Mutex::default(),
             has_failed: RwLock::default(),
             has_collected: AtomicBool::default(),
-            ends_with_pin: AtomicBool::default(),
         })))
     }
 
@@ -134,14 +132,6 @@ impl Account {
         if let Payer::Owner(account) = &self.0 {
             *account.upload.lock() = None;
             account.names.lock().clear();
-        }
-    }
-
-    /// Declares, before the first put, that the request keeps an import open until it has pinned all its blocks. The
-    /// leader can then refund an owner's blocks even if this node crashes.
-    pub fn expect_pin(&self) {
-        if let Payer::Owner(account) = &self.0 {
-            account.ends_with_pin.store(true, Ordering::Relaxed);
         }
     }
 
@@ -387,8 +377,7 @@ impl OwnerAccount {
         through: &mut Option<LogIndex>,
     ) -> Result<(), ChargeError> {
         for blocks in Vec::from_iter(Uploads::lists(sizes)) {
-            let parity = u64::from(self.ends_with_pin.load(Ordering::Relaxed));
-            let upload = *self.upload.lock().get_or_insert_with(|| (runtime::random() << 1) | parity);
+            let upload = *self.upload.lock().get_or_insert_with(|| runtime::random() << 1);
             self.remember(&blocks);
             *through = Some(self.change(OwnerChange::Upload { upload, session, blocks }).await?);
         }

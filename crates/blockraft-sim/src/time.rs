@@ -2,19 +2,12 @@
 
 use core::fmt;
 use core::ops::Add;
-use core::time::Duration;
 
 /// A moment of a simulated world, in microseconds since the beginning.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Time(pub u64);
 
 impl Time {
-    /// The time since the beginning.
-    #[must_use]
-    pub const fn since_begin(self) -> Duration {
-        Duration::from_micros(self.0)
-    }
-
     /// Microseconds since `earlier`, or 0 if `earlier` is later.
     #[must_use]
     pub const fn micros_since(self, earlier: Self) -> u64 {
