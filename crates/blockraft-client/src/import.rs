@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use blockraft_blocks::Cid;
-use blockraft_files::check_inline_root;
+use blockraft_files::inlines_links;
 use blockraft_types::ImportId;
 use blockraft_wire::client::graph::PinExtent;
 use blockraft_wire::client::{GraphAnswer, GraphChange, GraphOperation, OpenImport, ReferenceChange};
@@ -96,7 +96,7 @@ impl Import {
     pub async fn publish(&self, change: ReferenceChange) -> Result<(), GraphError> {
         check(&change.name)?;
         // The catalog reads no links inside a CID, so it doesn't know that such a target needs a pin.
-        if let Some(target) = change.target.as_ref().filter(|target| check_inline_root(target).is_err())
+        if let Some(target) = change.target.as_ref().filter(|target| inlines_links(target))
             && !self.is_pinned_recursively(target).await?
         {
             let reason = format!("the identity CID {target} has no recursive pin, so the reference wasn't changed");

@@ -3,7 +3,7 @@
 use std::error::Error;
 
 use blockraft_blocks::error_kind::ErrorKind::{
-    self, Access, Conflict, Failed, Forbidden, Invalid, MissingBlock, NotFound, StorageFull, Unsupported,
+    self, Access, Conflict, Failed, Forbidden, Invalid, MissingBlock, NotFound, StorageFull,
 };
 use blockraft_blocks::error_kind::causes;
 use blockraft_blocks::{ReadError, WriteError, error_kinds};
@@ -15,7 +15,6 @@ use crate::cat::CatError;
 use crate::export::ExportError;
 use crate::fetch::{AbsentBlock, FetchError};
 use crate::import::ImportError;
-use crate::inline_root::InlineRootError;
 use crate::list::ListError;
 use crate::missing::MissingError;
 use crate::mutable::error::FolderError;
@@ -83,10 +82,6 @@ error_kinds! {
         Self::Read(_) => Failed,
         Self::Car(_) | Self::Verify(_) => Invalid,
         Self::Access(error) => error.kind(),
-    }
-    InlineRootError {
-        Self::Stored { .. } => Unsupported,
-        Self::Links(_) => Invalid,
     }
     ListError {
         Self::Fetch(error) => error.kind(),

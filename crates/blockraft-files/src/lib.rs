@@ -93,7 +93,7 @@ pub use export::export_pieces;
 pub use export::{BlockRecord, ExportError, Exported, export, export_large};
 pub use fetch::{AbsentBlock, FetchError};
 pub use import::{ImportError, Imported, import};
-pub use inline_root::{InlineRootError, check_inline_root};
+pub use inline_root::inlines_links;
 pub use keeping::{Keeper, Keeping, keep};
 #[doc(hidden)]
 pub use kinds::known_kind;

@@ -7,6 +7,8 @@ use encoding_rs::UTF_8;
 
 /// Reads a text as [`decode`] does, and turns CRLF and CR into LF.
 ///
+/// A byte order mark at the start of a later line is dropped too: a PEM parser would skip that certificate of a joined chain.
+///
 /// # Errors
 /// Those of `source` and [`decode`]; [`ErrorKind::FileTooLarge`] beyond `bytes_max`.
 pub fn read(source: impl Read, bytes_max: u64) -> io::Result<String> {
@@ -14,8 +16,7 @@ pub fn read(source: impl Read, bytes_max: u64) -> io::Result<String> {
     if bytes_max < source.take(bytes_max.saturating_add(1)).read_to_end(&mut bytes)? as u64 {
         return Err(io::Error::new(ErrorKind::FileTooLarge, format!("too long: more than {bytes_max} bytes")));
     }
-    let text = decode(&bytes)?.replace("\r\n", "\n");
-    Ok(if text.contains('\r') { text.replace('\r', "\n") } else { text })
+    Ok(decode(&bytes)?.replace("\r\n", "\n").replace('\r', "\n").replace("\n\u{feff}", "\n"))
 }
 
 /// Decodes UTF-8, or UTF-16 that begins with a byte order mark, and drops the mark.

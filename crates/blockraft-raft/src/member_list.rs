@@ -11,7 +11,8 @@ use crate::error::{Error, ErrorKind};
 pub(crate) fn parse(list: &str) -> Result<BTreeMap<NodeId, PeerAddress>, Error> {
     let invalid = |what: String| ErrorKind::Invalid.saying(format_args!("the list of members {what}"));
     let list = list.split('=').map(str::trim).collect::<Vec<_>>().join("=");
-    let is_separator = |letter: char| letter.is_whitespace() || matches!(letter, ',' | ';');
+    // `fs::read_to_string` keeps a byte order mark.
+    let is_separator = |letter: char| letter.is_whitespace() || matches!(letter, ',' | ';' | '\u{feff}');
     let mut members = BTreeMap::new();
     for member in list.split(is_separator).filter(|member| !member.is_empty()) {
         let pair = member.split_once('=').and_then(|(id, address)| Some((id.parse().ok()?, address.parse().ok()?)));

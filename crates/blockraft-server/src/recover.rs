@@ -336,8 +336,7 @@ pub(crate) fn put_in_place(directory: &DataDir) -> Result<(), anyhow::Error> {
     if is_present(&place)? || !is_present(&recovered)? {
         return Ok(());
     }
-    fs::rename(&recovered, &place).context("putting the recovered log in its place")?;
-    place.parent().map_or(Ok(()), |folder| fs::File::open(folder)?.sync_all()).context("syncing the data directory")
+    durable_file::rename(&recovered, &place).context("putting the recovered log in its place")
 }
 
 /// The path of a salvaged and recovered log until the damaged log is moved away.

@@ -94,7 +94,7 @@ async fn insert(
             name.get_or_insert_with(|| in_tree.clone());
             match found.kind {
                 Kind::Folder => tree.insert_folder_with(in_tree, own).await?,
-                Kind::Link { target } => tree.insert_link_with(in_tree, target, own).await?,
+                Kind::Link { target } => tree.insert_link(in_tree, target, own).await?,
                 Kind::File { .. } => {
                     let file = add_found(sink, &found, options, cache.as_deref_mut()).await;
                     let file = file.map_err(|source| ReadPathError { path: found.on_disk, source })?;

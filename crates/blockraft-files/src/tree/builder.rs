@@ -43,21 +43,12 @@ impl<'a> TreeBuilder<'a> {
         self.outline.insert_leaf(AddedEntry { path, cid: file.cid, kind: EntryKind::File, total_size: file.total_size })
     }
 
-    /// Inserts a symbolic link. The target isn't checked.
+    /// Inserts a symbolic link, whose target isn't checked. The options decide whether the link's own time is stored.
     ///
     /// # Errors
     ///
     /// As [`Self::insert_file`].
-    pub async fn insert_link(&mut self, path: Bytes, target: Bytes) -> Result<(), TreeError> {
-        self.insert_link_with(path, target, Metadata::NONE).await
-    }
-
-    /// As [`Self::insert_link`], with the link's own time. The options decide whether it is stored.
-    ///
-    /// # Errors
-    ///
-    /// As [`Self::insert_file`].
-    pub async fn insert_link_with(&mut self, path: Bytes, target: Bytes, own: Metadata) -> Result<(), TreeError> {
+    pub async fn insert_link(&mut self, path: Bytes, target: Bytes, own: Metadata) -> Result<(), TreeError> {
         self.share_thread().await;
         let (options, is_long) = (self.options(), SHORT_BYTES_MAX < target.len());
         let build = move || symlink_with(&options.recipe(), target, options.stored_metadata(own));

@@ -175,7 +175,7 @@ impl Adding {
                     } else {
                         path
                     };
-                    tree.insert_link_with(path, target, own).await.map_err(refusal)?;
+                    tree.insert_link(path, target, own).await.map_err(refusal)?;
                 }
                 PartKind::File => {
                     let line = || Line::new(&path, added.stat_of(&path));

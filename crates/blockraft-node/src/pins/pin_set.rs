@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use async_trait::async_trait;
 use blockraft_blocks::Cid;
 use blockraft_catalog::{Lack, Outcome, Owner, PinId, PinRoot, ReferenceChange, RequestCommand};
-use blockraft_files::{Keeper, check_inline_root};
+use blockraft_files::{Keeper, inlines_links};
 use blockraft_types::{ImportId, Position, Turn};
 use blockraft_wire::client::graph::PinExtent;
 use blockraft_wire::client::owner::OWNERS_MAX;
@@ -193,7 +193,7 @@ impl PinSet {
         let is_kept = |pin: &PinInfo| self.owns(pin) && pin.keeps_graph();
         // The catalog reads no links inside a CID. A look-up before a repetition could deny a change that was made.
         if turn.is_none()
-            && let Some(target) = change.target.as_ref().filter(|target| check_inline_root(&target.0).is_err())
+            && let Some(target) = change.target.as_ref().filter(|target| inlines_links(&target.0))
             && !self.of(&target.0).await.map_err(|error| self.node.unread(&error))?.iter().any(is_kept)
         {
             return Err(PublishError::PinAbsent);

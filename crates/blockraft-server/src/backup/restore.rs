@@ -20,6 +20,7 @@ use blockraft_files::StoreAccess;
 use blockraft_log::{Anchor, Batch, LogStore};
 use blockraft_log_rocksdb::RocksLog;
 use blockraft_node::BucketOpener;
+use blockraft_platform::sync_parent;
 use blockraft_transport::PeerAddress;
 use blockraft_types::{ChainDigest, GroupId, HardState, PersistNumber, PersistTicket};
 use futures::TryStreamExt;
@@ -301,8 +302,8 @@ fn write_log(path: &Path, CatalogState { position, chain, .. }: CatalogState) ->
 
 /// Renames a file durably, after all earlier changes of the directory.
 fn rename(dir: &Path, from: &str, to: &str) -> Result<(), anyhow::Error> {
-    let sync = || File::open(dir)?.sync_all();
-    let renamed = sync().and_then(|()| fs::rename(dir.join(from), dir.join(to))).and_then(|()| sync());
+    let from = dir.join(from);
+    let renamed = sync_parent(&from).and_then(|()| durable_file::rename(&from, &dir.join(to)));
     renamed.with_context(|| format!("writing {}", dir.join(to).display()))
 }
 

@@ -154,8 +154,7 @@ pub(crate) fn unix_ms() -> u64 {
 /// The exit codes of `blockraft serve` in these steps.
 const FAILED: &[i32] = &[1];
 const REMOVED: &[i32] = &[6];
-/// Older programs say 1.
-const ROLLED_BACK: &[i32] = &[7, 1];
+const ROLLED_BACK: &[i32] = &[7];
 
 const LEADER_TIME_MAX: Duration = Duration::from_secs(30);
 const CHANGE_TIME_MAX: Duration = Duration::from_secs(60);
