@@ -103,7 +103,7 @@ pub use recovery::OpenError;
 pub use segments::{Segments, Write, Written};
 pub use status::Status;
 pub use store::SegmentStore;
-pub use table::{MemoryTable, RocksTable, Table};
+pub use table::{MemoryTable, RocksTable};
 
 #[cfg(test)]
 mod tests;

@@ -27,6 +27,7 @@ use std::io;
 use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
+use blockraft_table::Table;
 use thiserror::Error;
 use tracing::warn;
 
@@ -48,7 +49,6 @@ use crate::retrying::Retrying;
 use crate::scan::{Body, Found, Scanned, scan};
 use crate::segments::{Parts, Segments};
 use crate::space::Space;
-use crate::table::{Adapted, Table};
 
 /// Why a store didn't open.
 ///
@@ -97,18 +97,17 @@ impl Segments {
     ///
     /// [`OpenError`].
     pub fn open(disk: Arc<dyn Disk>, table: Arc<dyn Table>, options: Options) -> Result<Self, OpenError> {
-        Self::open_bounded(disk, Arc::new(Adapted(table)), options, OpenFiles::default())
+        Self::open_bounded(disk, table, options, OpenFiles::default())
     }
 
-    /// As [`open`](Self::open), with any [ordered table](blockraft_table::Table) for the index, and with the given
-    /// bound on the files that stay open.
+    /// As [`open`](Self::open), with the given bound on the files that stay open.
     ///
     /// # Errors
     ///
     /// [`OpenError`].
     pub fn open_bounded(
         disk: Arc<dyn Disk>,
-        table: Arc<dyn blockraft_table::Table>,
+        table: Arc<dyn Table>,
         options: Options,
         files: OpenFiles,
     ) -> Result<Self, OpenError> {

@@ -13,6 +13,7 @@ use blockraft_blocks::{
     Block, BlockStore, DeleteOutcome, HashCode, Lookup, Multihash, Page, PutOutcome, ReadError, VouchedBlock,
     VouchedStore, WriteError,
 };
+use blockraft_table::Table;
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::{Semaphore, mpsc as bounded, oneshot};
 
@@ -26,7 +27,6 @@ use crate::recovered::Recovered;
 use crate::recovery::OpenError;
 use crate::segments::{Segments, VouchedWrite, Written};
 use crate::status::Status;
-use crate::table::Table;
 use crate::writer::{Reply, Request, Writer};
 
 /// Blocks in append-only segment files.

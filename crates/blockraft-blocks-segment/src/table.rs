@@ -4,11 +4,24 @@
 //! prefix of the written batches, with at least all flushed batches.
 
 mod memory;
-mod released;
 mod rocks;
 
+use std::io;
+
+use blockraft_table::table::Cause;
+
 pub use memory::MemoryTable;
-pub use released::{Change, Table};
 pub use rocks::RocksTable;
 
-pub(crate) use released::{Adapted, io_error, next_key};
+/// The smallest key after `key`.
+pub(crate) fn next_key(key: &[u8]) -> Vec<u8> {
+    [key, &[0]].concat()
+}
+
+/// Converts a table's error to the error type of this crate.
+pub(crate) fn io_error(cause: Cause) -> io::Error {
+    match cause.downcast::<io::Error>() {
+        Ok(error) => *error,
+        Err(cause) => io::Error::other(cause),
+    }
+}

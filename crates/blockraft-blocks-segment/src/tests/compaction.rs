@@ -1,13 +1,13 @@
 //! How long compaction keeps writes waiting.
 
-use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use blockraft_blocks::{Block, HashCode, Lookup};
+use blockraft_table::table::{FlushError, Pair, ReadError, WriteError};
+use blockraft_table::{KeyRange, Table, View, WriteBatch};
 
-use crate::table::Change;
-use crate::{MemoryDisk, MemoryTable, Options, Segments, Table, Thoroughness, Write, Written};
+use crate::{MemoryDisk, MemoryTable, Options, Segments, Thoroughness, Write, Written};
 
 /// Counts look-ups.
 #[derive(Debug, Default)]
@@ -17,21 +17,33 @@ struct Counting {
 }
 
 impl Table for Counting {
-    fn get(&self, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
-        self.looked_up.fetch_add(1, Ordering::Relaxed);
-        self.table.get(key)
+    fn view(&self) -> Box<dyn View + '_> {
+        Box::new(CountingView { view: self.table.view(), looked_up: &self.looked_up })
     }
 
-    fn scan(&self, after: &[u8], before: &[u8], limit: usize) -> io::Result<Vec<(Vec<u8>, Vec<u8>)>> {
-        self.table.scan(after, before, limit)
+    fn write(&self, batch: WriteBatch) -> Result<(), WriteError> {
+        self.table.write(batch)
     }
 
-    fn write(&self, changes: Vec<Change>) -> io::Result<()> {
-        self.table.write(changes)
-    }
-
-    fn flush(&self) -> io::Result<()> {
+    fn flush(&self) -> Result<(), FlushError> {
         self.table.flush()
+    }
+}
+
+/// `Table::get` and `View::get_many` default to this view's `get`, so every look-up is counted.
+struct CountingView<'a> {
+    view: Box<dyn View + 'a>,
+    looked_up: &'a AtomicUsize,
+}
+
+impl View for CountingView<'_> {
+    fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, ReadError> {
+        self.looked_up.fetch_add(1, Ordering::Relaxed);
+        self.view.get(key)
+    }
+
+    fn scan(&self, range: KeyRange<'_>, limit: usize) -> Result<Vec<Pair>, ReadError> {
+        self.view.scan(range, limit)
     }
 }
 

@@ -4,12 +4,14 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use blockraft_blocks::Lookup;
+use blockraft_table::table::Pair;
+use blockraft_table::{KeyRange, Table};
 use blockraft_test_inputs::rounds;
 
 use super::{Chance, block, open, small};
 use crate::active::file_name;
 use crate::format::segment::RECORDS_FROM;
-use crate::{MemoryDisk, MemoryTable, Options, Segments, Table, Thoroughness, Write};
+use crate::{MemoryDisk, MemoryTable, Options, Segments, Thoroughness, Write};
 
 pub(super) fn put(segments: &mut Segments, keys: Range<u64>) {
     segments.write(&keys.map(|n| Write::Put(block(n))).collect::<Vec<_>>()).unwrap();
@@ -41,6 +43,10 @@ pub(super) fn cold() -> (MemoryDisk, MemoryTable, Segments) {
     (disk, table, segments)
 }
 
+pub(super) fn rows(table: &MemoryTable) -> Vec<Pair> {
+    table.view().scan(KeyRange { first: &[], end: &[u8::MAX] }, 1_000).unwrap()
+}
+
 pub(super) fn blocks_after_rebuild(disk: &MemoryDisk) -> u64 {
     open(disk, &MemoryTable::new()).unwrap().status().blocks
 }
@@ -58,7 +64,7 @@ fn space_returns_after_deletes_behind_a_segment_that_stays() {
     for round in 0..9 {
         churn(&mut segments, round);
         assert!(segments.status().segments <= 3, "round {round}: {:?}", segments.status());
-        assert!(table.scan(&[], &[u8::MAX], 1_000).unwrap().len() < 40, "rows stay in the index");
+        assert!(rows(&table).len() < 40, "rows stay in the index");
         match round % 3 {
             0 => table.power_cycle(0),
             1 => table = MemoryTable::new(),

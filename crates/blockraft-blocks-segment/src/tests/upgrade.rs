@@ -1,28 +1,24 @@
 //! An index of version 1 keeps all that it knows, even if its upgrade is interrupted.
 
 use blockraft_blocks::Lookup;
+use blockraft_table::{Change, Table, WriteBatch};
 
-use super::tombstones::{blocks_after_rebuild, churn, cold, damage, delete, put};
+use super::tombstones::{blocks_after_rebuild, churn, cold, damage, delete, put, rows};
 use super::unread::{fail, heal, present};
 use super::{block, open};
 use crate::active::file_name;
 use crate::format::segment::RECORDS_FROM;
-use crate::table::Change;
-use crate::{Disk, MemoryDisk, MemoryTable, Segments, Table};
-
-fn rows(table: &MemoryTable) -> Vec<(Vec<u8>, Vec<u8>)> {
-    table.scan(&[], &[u8::MAX], 1_000).unwrap()
-}
+use crate::{Disk, MemoryDisk, MemoryTable, Segments};
 
 /// Turns the index into version 1, and opens it twice. A crash keeps `kept` batches of the first opening.
 fn upgrade(disk: &MemoryDisk, table: &MemoryTable, kept: usize) -> Segments {
     let older = rows(table).into_iter().map(|(key, value)| match key[0] {
-        b'c' => Change { key, value: Some([&[1, 0], &value[2..]].concat()) },
-        b'u' => Change { key, value: Some(value[..16].to_vec()) },
-        b'm' => Change { key, value: Some(value) },
-        _ => Change { key, value: None },
+        b'c' => Change::Set { key, value: [&[1, 0], &value[2..]].concat() },
+        b'u' => Change::Set { key, value: value[..16].to_vec() },
+        b'm' => Change::Set { key, value },
+        _ => Change::Remove { key },
     });
-    table.write(older.collect()).unwrap();
+    table.write(WriteBatch { changes: older.collect() }).unwrap();
     table.flush().unwrap();
     open(disk, table).unwrap();
     table.power_cycle(kept.min(table.unflushed_batches()));
