@@ -115,6 +115,12 @@ fn a_text_is_the_same_however_it_was_saved() {
 }
 
 #[test]
+fn joined_files_lose_every_byte_order_mark() {
+    let joined = "\u{feff}-----BEGIN\r\n".repeat(2);
+    assert_eq!(text::read(joined.as_bytes(), text::BYTES_MAX).unwrap(), "-----BEGIN\n-----BEGIN\n");
+}
+
+#[test]
 fn another_encoding_is_refused_by_its_line() {
     let unpaired_surrogate = b"\xff\xfe\n\0\0\xd8a\0";
     for (bytes, line) in [(&b"#\r\na=\xe9"[..], 2), (b"\n\n# \xe9", 3), (b"a\0\n\0", 1), (unpaired_surrogate, 2)] {

@@ -192,7 +192,7 @@ fn import_refused(served: &Served, error: &ImportError) -> Done {
 
 /// The reason for refusing a retired request.
 const UPGRADE_CLIENT: &str =
-    "the node no longer supports this request: upgrade this client to blockraft 0.7.0 or later, and try again";
+    "the node no longer supports this request: upgrade this client and all members, and try again";
 
 /// Rows that one request of a collection looks at.
 const SWEEP_PAGE: usize = 1_000;

@@ -205,7 +205,7 @@ async fn a_retired_request_changes_nothing_and_tells_the_client_to_upgrade() {
     ] {
         let answer = answered(&service, operation).await;
         let GraphAnswer::PinRefused { reason } = answer else { panic!("{answer:?}") };
-        assert!(reason.contains("upgrade this client to blockraft 0.7.0 or later"), "{reason}");
+        assert!(reason.contains("upgrade this client and all members"), "{reason}");
     }
     let cover = GraphOperation::Cover { multihash: root.multihash, after: None };
     let GraphAnswer::Cover { pins, .. } = answered(&service, cover).await else { panic!() };

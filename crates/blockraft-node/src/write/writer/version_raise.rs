@@ -16,7 +16,7 @@ use blockraft_peers::Repeat;
 use blockraft_types::Role;
 use bytes::Bytes;
 use tokio::sync::{Semaphore, mpsc};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
 use crate::peers::proposer::Proposer;
@@ -36,7 +36,7 @@ pub(super) async fn raise_version<T>(
 ) {
     let mut roles = proposer.requests.driver().roles();
     let places = Arc::new(Semaphore::new(1));
-    let mut has_warned = false;
+    let mut next_warning = Instant::now();
     while !proposer.has_newest_version() {
         let leads = roles.borrow_and_update().role == Role::Leader;
         if !leads && gathered.is_empty() {
@@ -55,7 +55,8 @@ pub(super) async fn raise_version<T>(
             BatchFate::Committed { .. } => return info!("all_members_upgraded"),
             // A leader of 0.7.0 raises the version only while all members are connected.
             BatchFate::NotProposed { reason: NotProposed::Invalid, leader } => {
-                if !core::mem::replace(&mut has_warned, true) {
+                if Instant::now() >= next_warning {
+                    next_warning = Instant::now() + WARNING_PERIOD;
                     warn!(member = leader.map(|leader| leader.0), "upgrade_waits_for_member");
                 }
                 BatchFate::NotProposed { reason: NotProposed::Transferring, leader }
@@ -86,3 +87,5 @@ fn raise(limits: BatchLimits) -> Bytes {
 }
 
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
+
+const WARNING_PERIOD: Duration = Duration::from_secs(60);
