@@ -75,7 +75,7 @@ pub enum RootRestoreError {
     Pin(#[from] GraphError),
     /// The cluster refused pins with an owner or an expiry; this is the first. All other pins were set.
     #[error("a plain pin keeps the blocks, since the pin {} was refused", .0.as_ref().map_or("with an expiry".to_owned(), |owner| format!("of {owner}")))]
-    Refused(Option<Owner>, #[source] GraphError),
+    Refused(Option<Owner>, #[source] Box<GraphError>),
     /// No owner was chosen, and the backups have pins of these. `None` stands for pins without an owner.
     #[error("several owners have pinned this root: {}", listed(.0))]
     SeveralOwners(Vec<Option<Owner>>),
@@ -245,7 +245,7 @@ impl<'a> RootRestore<'a> {
                 let mut plain = RestoredPin::nameless(pin.root, pin.options.extent, None);
                 let outcome = plain.set(client).await?;
                 report(&plain, outcome);
-                first.get_or_insert(RootRestoreError::Refused(pin.owner, error));
+                first.get_or_insert(RootRestoreError::Refused(pin.owner, Box::new(error)));
             }
         }
         first.map_or(Ok(()), Err)
