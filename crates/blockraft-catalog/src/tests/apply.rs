@@ -177,7 +177,7 @@ fn a_table_of_another_log_or_release_is_refused_by_name() {
         Catalog::open(table.clone(), GROUP, GENESIS)
     };
     assert!(matches!(write(&record[..9]), Err(OpenError::State { .. })));
-    record[0] = 2;
+    record[0] += 1;
     assert!(matches!(write(&record), Err(OpenError::State { .. })));
     table.write(WriteBatch { changes: vec![Change::Remove { key: state.clone() }] }).unwrap();
     assert!(matches!(Catalog::open(table.clone(), GROUP, GENESIS), Err(OpenError::StateMissing)));

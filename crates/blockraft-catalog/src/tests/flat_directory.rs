@@ -100,7 +100,7 @@ fn only_vertices_without_recorded_links_are_unlinked() {
     assert_eq!(found, unlinked);
 }
 
-/// Members of different releases apply the same log. The digest is from a catalog whose steps read no blocks ahead.
+/// Members of different releases apply the same log. The digest is that of release 0.7.0.
 #[test]
 fn reading_ahead_changes_no_byte_of_the_table() {
     let (table, mut log, mut upload) = (MemoryTable::new(), Log::new(), Upload::of_directory(3));
@@ -112,7 +112,9 @@ fn reading_ahead_changes_no_byte_of_the_table() {
         let mut outcomes = Vec::new();
         for _ in 0..rounds {
             outcomes = pins.iter().map(|&pin| graph(catalog, log, GraphCommand::AdvancePin { pin })).collect();
-            let pairs = table.view().scan(KeyRange { first: &[], end: &[0xff; 8] }, usize::MAX).unwrap();
+            let mut pairs = table.view().scan(KeyRange { first: &[], end: &[0xff; 8] }, usize::MAX).unwrap();
+            // The state record is local to a replica, and has a digest of the batches.
+            pairs.retain(|(key, _)| key[..] != *b"\0\0\0\0s");
             let bytes = postcard::to_vec(&pairs).unwrap();
             digests.extend_from_slice(Multihash::of(HashCode::Blake3, &bytes).as_bytes());
         }
@@ -137,4 +139,4 @@ fn reading_ahead_changes_no_byte_of_the_table() {
     assert_eq!(hex(Multihash::of(HashCode::Blake3, &digests).as_bytes()), DIGEST);
 }
 
-const DIGEST: &str = "1e2079e35590b3512530ff8882e5c76567d02335461ec99f1277dd175fea406d848a";
+const DIGEST: &str = "1e208b3c8d9fdb39dc6ad2b5ecb55e0a94118716d1ca5328ce4205c617d0d2e186a2";

@@ -67,7 +67,12 @@ async fn a_put_takes_one_sync_of_each_log_and_is_readable_while_the_stores_are_b
         assert!(matches!(member.store.take_calls().writes, 1 | 2));
         assert_eq!(member.store.segments.count().await.unwrap(), 1 + PUTS as u64);
     }
-    // The members end with the runtime. In a shutdown, a failed handover would last for an election timeout.
+    // RocksDB aborts a process that exits while it closes. A single voter shuts down without a handover, which could last
+    // for an election timeout.
+    for id in [2, 3] {
+        soon(members[0].node.remove_member(NodeId(id))).await.unwrap();
+    }
+    soon(join_all(members.iter().map(|member| member.node.shutdown()))).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

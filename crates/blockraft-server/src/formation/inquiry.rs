@@ -49,6 +49,7 @@ pub(crate) struct Running {
     pub(crate) genesis: Vec<MemberEntry>,
     pub(crate) members: Vec<Known>,
     /// The addresses in the member's plan, by name. Empty without a plan.
+    #[serde(default)]
     pub(crate) listed: BTreeMap<String, String>,
 }
 

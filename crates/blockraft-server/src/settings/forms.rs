@@ -70,12 +70,20 @@ pub(super) fn count<'de, D: Deserializer<'de>, const MIN: u64, const MAX: u64>(f
 }
 
 pub(super) fn bytes<'de, D: Deserializer<'de>, const MIN: u64, const MAX: u64>(from: D) -> Read<'de, D, u64> {
-    number(from, (MIN, MAX), "a number of bytes", ", plain or with a unit such as MiB", |text| size::parse(text).ok())
+    number(from, (MIN, MAX), "a number of bytes", ", plain or with a unit such as MiB, and without `_`", |text| {
+        size::parse(text).ok()
+    })
 }
 
 pub(super) fn seconds<'de, D: Deserializer<'de>, const MIN: u64, const MAX: u64>(from: D) -> Read<'de, D, u64> {
     let parse = |text: &str| duration::parse_in(text, Duration::from_secs(1)).ok();
-    number(from, (MIN, MAX), "a whole number of seconds", ", or a duration such as \"1h30m\"", parse)
+    number(
+        from,
+        (MIN, MAX),
+        "a whole number of seconds",
+        ", or a duration such as \"1h30m\": lower case, larger units first, and whole days",
+        parse,
+    )
 }
 
 pub(super) fn milliseconds<'de, D: Deserializer<'de>>(from: D) -> Read<'de, D, u64> {

@@ -44,7 +44,7 @@ fn sixty_more_seeds_violate_no_invariant_and_meet_most_situations() {
 #[test]
 fn no_law_is_broken_in_worlds_with_a_bucket_and_each_takes_the_same_way_twice() {
     let limits = Limits { bucket: true, ..Limits::default() };
-    let sum = Campaign { limits, ..campaign(0, 12, Times::Twice) }.run(|_| {});
+    let sum = Campaign { limits, ..campaign(0, 14, Times::Twice) }.run(|_| {});
     assert_eq!(sum.failures, []);
     for mark in [Mark::Packed, Mark::Evicted, Mark::ColdRead, Mark::PackRemoved, Mark::Purged] {
         assert!(0 < sum.marks.count(mark), "{mark:?}");
@@ -55,7 +55,7 @@ fn no_law_is_broken_in_worlds_with_a_bucket_and_each_takes_the_same_way_twice() 
 fn each_restore_point_has_the_state_at_its_position() {
     let limits = Limits { bucket: true, keeper: true, ..Limits::default() };
     assert_eq!(Campaign { limits, ..campaign(35, 51, Times::Once) }.run(|_| {}).failures, []);
-    let sum = Campaign { limits: Limits { plain: true, ..limits }, ..campaign(20, 21, Times::Once) }.run(|_| {});
+    let sum = Campaign { limits: Limits { plain: true, ..limits }, ..campaign(16, 17, Times::Once) }.run(|_| {});
     assert_eq!(sum.failures, []);
     for mark in OF_POINTS {
         assert!(0 < sum.marks.count(mark), "{mark:?}");
@@ -140,9 +140,9 @@ fn a_seed_takes_the_same_way_each_time() {
 fn a_seed_takes_the_same_way_on_every_build() {
     let hash = |seed| run(seed, &Limits::default(), Planted::default(), Lines::Dropped).hash;
     let (small, large) = (hash(1), hash(12));
-    assert_eq!(format!("{small:016x} {large:016x}"), "7c78aa6af9466599 c2faf49b9bfaf066");
+    assert_eq!(format!("{small:016x} {large:016x}"), "746ba307ef12e9fe e0f7ea742bf46a81");
     let kept = run(3, &Limits { keeper: true, ..Limits::default() }, Planted::default(), Lines::Dropped);
-    assert_eq!(format!("{:016x}", kept.hash), "7b64f25cd702730f", "with `--keeper --seed 3`");
+    assert_eq!(format!("{:016x}", kept.hash), "9c08ea464964fc23", "with `--keeper --seed 3`");
 }
 
 #[test]

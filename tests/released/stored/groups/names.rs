@@ -113,4 +113,4 @@ fn raw_cid(bytes: &[u8]) -> Cid {
 
 type NamedBlocks = BlocksWithState<Names, Flatfs>;
 
-const UNNAMED: &[u8] = b"a block without a name\n";
+const UNNAMED: &[u8] = b"a block without a name";
