@@ -1,4 +1,4 @@
-//! Reads and changes the [records](crate::settings_records) of a setting, beside other readers and writers.
+//! Reads and changes the [records](blockraft_catalog::settings_records) of a setting, beside other readers and writers.
 
 use core::fmt::Display;
 
