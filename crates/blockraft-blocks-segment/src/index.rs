@@ -16,7 +16,8 @@ use blockraft_table::{Change, KeyRange, Table, WriteBatch};
 use blockraft_table_rocksdb::Health;
 use smallvec::SmallVec;
 
-use crate::table::{io_error, next_key};
+use crate::table::error::io_error;
+use crate::table::next_key;
 
 /// Where a block's record is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

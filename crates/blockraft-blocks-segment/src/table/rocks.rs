@@ -11,7 +11,7 @@ use blockraft_table_rocksdb::{
 };
 use tracing::warn;
 
-use super::io_error;
+use crate::table::error::io_error;
 
 /// A separate RocksDB database.
 pub struct RocksTable {
