@@ -40,6 +40,11 @@ impl Versions {
         self.group.load(Ordering::Relaxed)
     }
 
+    /// The version of the library's protocol that every member, present and future, understands. It only rises.
+    pub(crate) fn protocol(&self) -> u32 {
+        2
+    }
+
     pub(crate) fn hear(&self, group: u32) {
         self.heard.fetch_max(group, Ordering::Relaxed);
         self.reported.notify_one();
