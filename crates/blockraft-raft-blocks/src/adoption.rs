@@ -135,7 +135,9 @@ impl<'a, A: BlockApp> Adoption<'a, A> {
         // A store may block instead of yielding.
         yield_now().await;
         let bytes = self.replica.store.read(&cid).await.map_err(|error| about(&cid, &error))?;
-        let length = bytes.map_or(0, |bytes| bytes.len());
+        let bytes = bytes.unwrap_or_default();
+        self.replica.store.check_block(&cid, &bytes)?;
+        let length = bytes.len();
         if BLOCK_BYTES_MAX < length {
             return Err(invalid(format!(
                 "block {cid} has {length} bytes, and members can send at most {BLOCK_BYTES_MAX}"

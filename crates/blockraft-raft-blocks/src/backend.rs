@@ -59,6 +59,10 @@ pub(crate) trait Backend: Send + Sync + 'static {
     /// Whether every member can decode the command.
     fn is_decodable(command: &Self::Command) -> bool;
 
+    /// Fails if the store would reject the block of `command`.
+    fn check(&self, _command: &Self::Command) -> io::Result<()> {
+        Ok(())
+    }
     /// Verifies the block. `None` without an intact copy.
     fn get(&self, id: Self::Id) -> impl Future<Output = io::Result<Option<Self::Block>>> + Send;
     fn has_many(&self, ids: &[Self::Id]) -> impl Future<Output = io::Result<Vec<bool>>>;

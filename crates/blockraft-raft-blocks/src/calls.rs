@@ -11,7 +11,7 @@ use crate::adoption::adopt;
 use crate::adoption::outcome::Adopted;
 use crate::block_app::BlockApp;
 use crate::cid_command::{CidCommand, RAW, cid_of};
-use crate::error::{BlockError, verified_put};
+use crate::error::{BlockError, verified_put, within_limit};
 use crate::log_entries::{ENTRY_COMMANDS_MAX, append, count_changes, in_entries};
 
 /// Puts, reads and deletes blocks at any member of a group. All reads are linearizable.
@@ -78,9 +78,12 @@ impl<A: BlockApp> sealed::Sealed for RaftNode<A> {}
 
 impl<A: BlockApp> BlockNode for RaftNode<A> {
     fn put(&self, bytes: impl Into<Bytes>) -> impl Future<Output = Result<Cid, BlockError>> + Send {
-        let bytes = bytes.into();
-        let cid = cid_of(RAW, &bytes);
-        async move { Ok(self.append_entry(A::command(CidCommand::verified_put(cid, bytes))).await.map(|_is_new| cid)?) }
+        let block = within_limit(bytes.into()).map(|bytes| (cid_of(RAW, &bytes), bytes));
+        async move {
+            let (cid, bytes) = block?;
+            self.append_entry(A::command(CidCommand::verified_put(cid, bytes))).await?;
+            Ok(cid)
+        }
     }
 
     async fn put_many<B: Into<Bytes>>(

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use cid::Cid;
 use futures::stream::{self, Stream, StreamExt, TryStreamExt};
 
-use crate::backend::{Backend, Effect, Unreadable, store_failed};
+use crate::backend::{Backend, Effect, Unreadable, store_failed, with_causes};
 use crate::cid_command::{Action, CidCommand, IDENTITY, parse_cid, parse_put, verify, verify_all, verify_each};
 use crate::cid_store::CidStore;
 use crate::database::Handle;
@@ -199,6 +199,14 @@ impl<S: CidStore> CidBackend<S> {
         self.0.get(cid).await.map_err(|error| store_failed(&*error))
     }
 
+    /// Fails if the store would reject the block.
+    pub(crate) fn check_block(&self, cid: &Cid, bytes: &[u8]) -> io::Result<()> {
+        self.0.check_block(cid, bytes).map_err(|error| {
+            let text = with_causes(&format!("the block store doesn't accept block {cid}"), &*error);
+            io::Error::new(io::ErrorKind::InvalidInput, text)
+        })
+    }
+
     /// Whether the store has each block, in order.
     pub(crate) fn has_each(&self, cids: impl Iterator<Item = Cid>) -> impl Stream<Item = io::Result<bool>> {
         let has = move |cid: Cid| async move { self.0.has(&cid).await.map_err(|error| store_failed(&*error)) };
@@ -308,6 +316,10 @@ impl<S: CidStore> Backend for CidBackend<S> {
 
     fn is_decodable(command: &CidCommand<S>) -> bool {
         parse_cid(&command.cid.to_bytes()).is_some()
+    }
+
+    fn check(&self, command: &CidCommand<S>) -> io::Result<()> {
+        command.bytes().map_or(Ok(()), |bytes| self.check_block(&command.cid, bytes))
     }
 
     async fn get(&self, cid: Cid) -> io::Result<Option<(Cid, Bytes)>> {

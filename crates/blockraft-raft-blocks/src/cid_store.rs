@@ -22,9 +22,20 @@ pub trait CidStore: Send + Sync + 'static {
     /// Stores verified blocks, some of which may be present already.
     ///
     /// If there is no space, return an [`std::io::Error`] of the kind `StorageFull`, or an error that has one as a source. The
-    /// group then refuses puts until there is. Any other error stops the member, because the blocks are committed: if your
-    /// store has limits of its own, check them before you submit a block.
+    /// group then refuses puts until there is. Any other error stops the member, because the blocks are committed. State your
+    /// store's limits in [`check_block`](Self::check_block).
     fn put_many(&self, blocks: &[(Cid, Bytes)]) -> impl Future<Output = StoreResult<()>> + Send;
+
+    /// Refuses a block that [`put_many`](Self::put_many) would reject, such as one above your store's size limit.
+    ///
+    /// The member asks before it proposes a put or an adoption, and a put then fails with the kind `Invalid`. The result must follow
+    /// from the block alone, and be the same on all members. This runs in the caller's task, so it must not block.
+    ///
+    /// # Errors
+    /// Why the store doesn't accept the block. The caller of the put gets this text.
+    fn check_block(&self, _cid: &Cid, _bytes: &[u8]) -> StoreResult<()> {
+        Ok(())
+    }
 
     /// Reads a block. After an error, wrong bytes or `None`, a replicated block is repaired from another member.
     ///
@@ -80,6 +91,10 @@ impl<S: CidStore> CidStore for Arc<S> {
 
     async fn put_many(&self, blocks: &[(Cid, Bytes)]) -> StoreResult<()> {
         S::put_many(self, blocks).await
+    }
+
+    fn check_block(&self, cid: &Cid, bytes: &[u8]) -> StoreResult<()> {
+        S::check_block(self, cid, bytes)
     }
 
     async fn get(&self, cid: &Cid) -> StoreResult<Option<Bytes>> {

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use blockraft_raft::Error;
+use blockraft_raft::{COMMAND_BYTES_MAX, Error, command_too_large};
 use bytes::Bytes;
 use cid::Cid;
 
@@ -38,5 +38,10 @@ impl BlockError {
 }
 
 pub(crate) fn verified_put<S: CidStore>((cid, bytes): (Cid, impl Into<Bytes>)) -> Result<CidCommand<S>, BlockError> {
-    CidCommand::put(cid, bytes).map_err(|why| BlockError::Invalid(cid.into(), why))
+    CidCommand::put(cid, within_limit(bytes.into())?).map_err(|why| BlockError::Invalid(cid.into(), why))
+}
+
+/// Refuses an oversized block before it is hashed.
+pub(crate) fn within_limit(bytes: Bytes) -> Result<Bytes, Error> {
+    if bytes.len() > COMMAND_BYTES_MAX { Err(command_too_large(bytes.len())) } else { Ok(bytes) }
 }

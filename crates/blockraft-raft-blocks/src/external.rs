@@ -105,6 +105,11 @@ impl<B: Backend> ExternalCommands<B::Command> for External<B> {
         B::adds_blocks(command)
     }
 
+    fn check(&self, command: &B::Command) -> io::Result<()> {
+        // A stopped member refuses the command with its own reason.
+        self.replica.upgrade().map_or(Ok(()), |replica| replica.store.check(command))
+    }
+
     fn salvage(&self, command: &B::Command) -> io::Result<()> {
         self.replica()?.salvage(command).map_err(needs_restart)
     }

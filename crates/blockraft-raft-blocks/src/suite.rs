@@ -53,8 +53,12 @@ pub async fn run(mut factory: impl StoreFactory) -> Result<(), Violation> {
     rules::absent_deletes(factory).await.map_err(name("deleting an absent block succeeds"))?;
     rules::duplicates(factory).await.map_err(name("a batch may contain duplicates"))?;
     rules::empty_blocks(factory).await.map_err(name("a block may be empty"))?;
-    rules::large_blocks(factory).await.map_err(name("a block may have almost 4 MiB"))?;
-    rules::cid_kinds(factory).await.map_err(name("CIDv0, identity CIDs and 64-byte digests are valid keys"))?;
+    rules::large_blocks(factory)
+        .await
+        .map_err(name("a block may have almost 4 MiB, unless `check_block` refuses it"))?;
+    rules::cid_kinds(factory)
+        .await
+        .map_err(name("CIDv0, identity CIDs and 64-byte digests are valid keys, unless `check_block` refuses them"))?;
     rules::any_codec(factory).await.map_err(name("`has` accepts any codec"))?;
     rules::keys(factory).await.map_err(name("the key is either the whole CID or the whole multihash"))?;
     rules::damage(factory).await.map_err(name("a delete and a put replace damaged bytes"))?;

@@ -5,9 +5,12 @@
 //! member of the fastest majority. Every member sees all commands, so each can compute its own part of the window, and
 //! the leader needn't take part. A command counts against that part from its batch until a majority has applied it.
 //! Further commands wait in the member's queue, where they can still be refused without any effect.
+//!
+//! The window uses the mean cost of all commands. [`kinds`] adds a limit for each kind of command.
 
 pub(crate) mod backlog;
 pub(crate) mod cost;
+pub(crate) mod kinds;
 
 use core::time::Duration;
 use std::collections::VecDeque;
@@ -191,6 +194,10 @@ impl Admission {
         let behind = own_work.mul_f64(LATENCY_MARGIN);
         let is_behind = self.request_timeout.mul_f64(WINDOW) < own_work;
         if is_behind { behind } else { needed.min(self.request_timeout.mul_f64(NEEDED_MAX)) }
+    }
+
+    pub(crate) const fn members(&self) -> usize {
+        self.backlog.members()
     }
 
     /// Whether a batch of this member was answered within the request timeout.

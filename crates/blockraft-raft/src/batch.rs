@@ -5,6 +5,8 @@ use std::io;
 use blockraft_types::{BootNonce, Entry, EntryKind, NodeId, Sequence};
 use bytes::Bytes;
 
+use crate::admission::kinds::Kind;
+use crate::error::{Error, ErrorKind};
 use crate::external::command::OriginalCommand;
 
 /// The name of a batch, which is the same in every repetition.
@@ -69,6 +71,10 @@ pub(crate) struct Call {
     /// The commands that the application wants back, by their places in the call.
     pub(crate) originals: Vec<(usize, OriginalCommand)>,
     pub(crate) adds_blocks: bool,
+    /// The kind of the first command.
+    pub(crate) kind: Kind,
+    /// The kinds of the other commands.
+    pub(crate) later_kinds: Vec<Kind>,
 }
 
 impl Call {
@@ -76,7 +82,20 @@ impl Call {
     pub(crate) fn new() -> Self {
         let mut bytes = Vec::with_capacity(PREFIX_BYTES_MAX + 64);
         bytes.resize(PREFIX_BYTES_MAX, 0);
-        Self { bytes, shared: None, splits: Vec::new(), originals: Vec::new(), adds_blocks: false }
+        Self {
+            bytes,
+            shared: None,
+            splits: Vec::new(),
+            originals: Vec::new(),
+            adds_blocks: false,
+            kind: 0,
+            later_kinds: Vec::new(),
+        }
+    }
+
+    /// The kind of each command.
+    pub(crate) fn kinds(&self) -> impl Iterator<Item = Kind> {
+        core::iter::once(self.kind).chain(self.later_kinds.iter().copied())
     }
 
     /// What [`encode`] returns for this call alone, without a copy of the command.
@@ -112,6 +131,14 @@ impl Call {
 
 /// The most bytes of an encoded command: a little less than 4 MiB, so that its entry fits a frame.
 pub const COMMAND_BYTES_MAX: usize = (4 << 20) - 64;
+
+/// The refusal of a command of at least `bytes`, which exceed [`COMMAND_BYTES_MAX`].
+#[doc(hidden)]
+#[must_use]
+pub fn command_too_large(bytes: usize) -> Error {
+    ErrorKind::TooLarge
+        .saying(format_args!("the command has {bytes} bytes, and the limit is {COMMAND_BYTES_MAX}: split it"))
+}
 
 const VERSION: u8 = 1;
 const HEADER_BYTES_MAX: usize = 31;

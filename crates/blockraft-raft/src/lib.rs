@@ -129,7 +129,7 @@ pub use blockraft_types::{LogIndex, Membership, NodeId, Position, Role, Term};
 #[doc(hidden)]
 pub use app::BackgroundSync;
 pub use app::{App, Database, RequestTable};
-pub use batch::COMMAND_BYTES_MAX;
+pub use batch::{COMMAND_BYTES_MAX, command_too_large};
 pub use builder::Builder;
 pub use comparison::{Agreement, Comparison};
 pub use error::{Error, ErrorKind};

@@ -9,13 +9,15 @@ use blockraft_types::{LogIndex, Membership, NodeId, Role, Term};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout, timeout_at};
 
+use crate::admission::kinds::Kind;
 use crate::app::App;
-use crate::batch::{COMMAND_BYTES_MAX, Call};
+use crate::batch::{COMMAND_BYTES_MAX, Call, command_too_large};
 use crate::error::{Error, ErrorKind, failed, superseded, unavailable};
 use crate::external::data::ExternalData;
 use crate::leadership::Leadership;
 use crate::observer::RequestKind;
 use crate::running::Running;
+use crate::schema::variants::kind_of;
 use crate::shared::Shared;
 use crate::snapshot::{append_encoded, append_readable};
 use crate::storage::files::{Files, with_files};
@@ -365,31 +367,48 @@ impl Needs {
 fn encode_call<A: App>(
     external: Option<&ExternalData<A, A::Command>>,
     first: &A::Command,
-    mut later: impl Iterator<Item = A::Command>,
+    later: impl Iterator<Item = A::Command>,
 ) -> Result<(Call, Needs), Error> {
-    let append = |mut call: Call, command: &A::Command| {
-        let bytes = if let Some(original) = external.and_then(|data| data.original(command)) {
-            call.originals.push((call.splits.len(), original));
-            append_encoded(command, call.bytes)
-        } else {
-            append_readable(command, call.bytes)
-        };
-        bytes.map(|bytes| Call { bytes, ..call }).map_err(|error| ErrorKind::Invalid.saying(error))
-    };
-    let mut call = append(Call::new(), first)?;
+    let mut call = Call::new();
+    call.kind = append_command::<A>(&mut call, external, first)?;
     let mut needs = Needs::default().and(external, first);
-    while call.size() <= COMMAND_BYTES_MAX {
-        let Some(command) = later.next() else {
-            return Ok((Call { adds_blocks: needs.adds_blocks, ..call }, needs));
-        };
+    for command in later {
         call.splits.push(call.bytes.len());
-        call = append(call, &command)?;
+        let kind = append_command::<A>(&mut call, external, &command)?;
+        call.later_kinds.push(kind);
         needs = needs.and(external, &command);
     }
-    Err(ErrorKind::TooLarge.saying(match (call.splits.len(), call.size()) {
-        (0, bytes) => format!("the command has {bytes} bytes, and the limit is {COMMAND_BYTES_MAX}: split it"),
-        (fit, _) => format!("only {fit} of the commands fit the limit of {COMMAND_BYTES_MAX} bytes: use several calls"),
-    }))
+    Ok((Call { adds_blocks: needs.adds_blocks, ..call }, needs))
+}
+
+/// Returns the kind of `command`. One that is too large is refused before it is copied.
+fn append_command<A: App>(
+    call: &mut Call,
+    external: Option<&ExternalData<A, A::Command>>,
+    command: &A::Command,
+) -> Result<Kind, Error> {
+    // The encoding below explains a failure.
+    let size = call.size() + postcard::serialized_size(command).unwrap_or(0);
+    if size > COMMAND_BYTES_MAX {
+        return Err(match call.splits.len() {
+            0 => command_too_large(size),
+            fit => ErrorKind::TooLarge.saying(format_args!(
+                "only {fit} of the commands fit the limit of {COMMAND_BYTES_MAX} bytes: use several calls"
+            )),
+        });
+    }
+    if let Some(data) = external {
+        data.check(command).map_err(|error| ErrorKind::Invalid.saying(error))?;
+    }
+    let bytes = core::mem::take(&mut call.bytes);
+    let encoded = if let Some(original) = external.and_then(|data| data.original(command)) {
+        call.originals.push((call.splits.len(), original));
+        append_encoded(command, bytes)
+    } else {
+        append_readable(command, bytes)
+    };
+    call.bytes = encoded.map_err(|error| ErrorKind::Invalid.saying(error))?;
+    Ok(kind_of(command))
 }
 
 impl<A: App> Clone for RaftNode<A> {

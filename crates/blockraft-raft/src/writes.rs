@@ -22,6 +22,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::admission::backlog::{BacklogReport, Progress};
 use crate::admission::cost::Apply;
+use crate::admission::kinds::{KindCosts, KindCounts};
 use crate::admission::{Admission, BATCH_BYTES_MAX, Pending, Window};
 use crate::batch::{self, BatchId, Call};
 use crate::error::{Error, ErrorKind, removed, unavailable};
@@ -50,6 +51,7 @@ struct Commands<R> {
     newest: Sequence,
     closed: Option<Error>,
     admission: Admission,
+    kind_costs: KindCosts,
     /// Whether the leader has refused the last batch for lack of space.
     is_leader_full: bool,
     /// Set from such a refusal until [`Writes::resume`].
@@ -66,6 +68,7 @@ struct Amount {
 struct Open<R> {
     commands: Vec<Command<R>>,
     amount: Amount,
+    kinds: KindCounts,
     began: Instant,
     _settled: oneshot::Sender<()>,
 }
@@ -104,6 +107,7 @@ impl<R> Writes<R> {
             newest: Sequence(0),
             closed: None,
             admission: Admission::new(request_timeout),
+            kind_costs: KindCosts::new(request_timeout),
             is_leader_full: false,
             is_backing_off: false,
         };
@@ -158,8 +162,12 @@ impl<R> Writes<R> {
         let time_needed = all.admission.time_needed(&window, now);
         let mut commands = Vec::with_capacity(all.queue.len().min(1024));
         let mut amount = Amount::default();
+        let mut kinds = KindCounts::default();
         loop {
             all.refuse_late(&window, time_needed, now);
+            if !all.admits_kinds_of_next(&kinds, now) {
+                break;
+            }
             let fits = |next: &mut Command<R>| match commands.len() {
                 0 => window.admits(next.count()),
                 calls => {
@@ -169,6 +177,7 @@ impl<R> Writes<R> {
             let Some(command) = all.queue.pop_front_if(fits) else { break };
             all.queued.remove(&command);
             amount.add(&command);
+            kinds.add(command.call.kinds());
             commands.push(command);
         }
         all.is_saturated = !all.queue.is_empty();
@@ -186,7 +195,7 @@ impl<R> Writes<R> {
         let (sender, settled) = oneshot::channel();
         let outgoing = Outgoing { sequence, body, commands: commands.len(), time_needed, settled };
         all.newest = sequence;
-        all.open.insert(sequence, Open { commands, amount, began: now, _settled: sender });
+        all.open.insert(sequence, Open { commands, amount, kinds, began: now, _settled: sender });
         Some(outgoing)
     }
 
@@ -254,6 +263,7 @@ impl<R> Writes<R> {
         if let Some(open) = &open {
             commands.is_leader_full = false;
             commands.admission.answered(open.began, now);
+            commands.kind_costs.applied(&open.kinds);
         }
         let overtaken: Vec<Sequence> = commands.open.range(..=batch.sequence).map(|(sequence, _)| *sequence).collect();
         drop(commands);
@@ -269,7 +279,9 @@ impl<R> Writes<R> {
 
     /// Records a call of the state machine, before its batches are [`executed`](Self::executed).
     pub(crate) fn applied(&self, apply: Apply, now: Instant) {
-        self.commands.lock().admission.applied(apply, now);
+        let mut commands = self.commands.lock();
+        commands.admission.applied(apply, now);
+        commands.kind_costs.worked(apply.time, now);
     }
 
     /// See [`Admission::joined_commands_max`].
@@ -357,9 +369,22 @@ impl<R> Commands<R> {
 
     fn admits_next(&mut self) -> bool {
         let Some(next) = self.queue.front().filter(|_| !self.is_backing_off) else { return false };
-        let admits = self.window(Instant::now()).admits(next.count());
+        let now = Instant::now();
+        let admits = self.window(now).admits(next.count()) && self.admits_kinds_of_next(&KindCounts::default(), now);
         self.is_saturated |= !admits;
         admits
+    }
+
+    /// Whether the first call in the queue may join the open batches, and a new one that has `batch` so far.
+    fn admits_kinds_of_next(&self, batch: &KindCounts, now: Instant) -> bool {
+        let Some(next) = self.queue.front() else { return false };
+        let time = self.kind_costs.time_allowed(next.deadline.saturating_duration_since(now), self.admission.members());
+        let admits = |kind| {
+            let under_way = batch.of(kind) + self.open.values().map(|open| open.kinds.of(kind)).sum::<usize>();
+            self.kind_costs.admits(kind, under_way, next.count(), time)
+        };
+        // A caller that is gone has nothing to wait for.
+        !next.is_awaited() || next.call.kinds().all(admits)
     }
 
     fn is_queue_too_long(&mut self) -> bool {

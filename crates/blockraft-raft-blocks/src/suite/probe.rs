@@ -23,6 +23,10 @@ impl<S: CidStore> Probe<S> {
         called("create", factory.create().await).map(Self)
     }
 
+    pub(super) fn accepts(&self, (cid, bytes): &Block) -> bool {
+        self.0.check_block(cid, bytes).is_ok()
+    }
+
     pub(super) async fn put(&self, blocks: &[Block]) -> Checked {
         called("put_many", self.0.put_many(blocks).await)
     }

@@ -67,7 +67,22 @@ pub(super) async fn empty_blocks(factory: &mut impl StoreFactory) -> Checked {
 }
 
 pub(super) async fn large_blocks(factory: &mut impl StoreFactory) -> Checked {
-    Probe::create(factory).await?.cycle(&[raw(HashCode::Sha2_256, noise(0, COMMAND_BYTES_MAX))]).await
+    let store = Probe::create(factory).await?;
+    let bytes = noise(0, COMMAND_BYTES_MAX);
+    let block = |length| raw(HashCode::Sha2_256, bytes.slice(..length));
+    // A binary search for the largest accepted block, which begins with the largest of all.
+    let mut accepted = 0;
+    let mut refused = COMMAND_BYTES_MAX + 1;
+    let mut length = COMMAND_BYTES_MAX;
+    while length > accepted {
+        if store.accepts(&block(length)) {
+            accepted = length;
+        } else {
+            refused = length;
+        }
+        length = accepted.midpoint(refused);
+    }
+    store.cycle(&[block(accepted)]).await
 }
 
 pub(super) async fn cid_kinds(factory: &mut impl StoreFactory) -> Checked {
@@ -75,7 +90,9 @@ pub(super) async fn cid_kinds(factory: &mut impl StoreFactory) -> Checked {
     let mut blocks = Vec::from(hashes.map(|hash| raw(hash, noise(1, 100))));
     blocks.extend([0, 1, 64].map(|length| identity(&noise(2, length))));
     blocks.extend(version_0(&small(0)));
-    Probe::create(factory).await?.cycle(&blocks).await
+    let store = Probe::create(factory).await?;
+    blocks.retain(|block| store.accepts(block));
+    store.cycle(&blocks).await
 }
 
 pub(super) async fn any_codec(factory: &mut impl StoreFactory) -> Checked {

@@ -15,7 +15,14 @@ use crate::suite::{self, StoreFactory};
 
 #[tokio::test]
 async fn correct_stores_of_both_kinds_conform() {
-    for quirk in [Quirk::ByCid, Quirk::ByMultihash, Quirk::WrapsQuotaError, Quirk::VerifiesPuts, Quirk::HasNoLabels] {
+    for quirk in [
+        Quirk::ByCid,
+        Quirk::ByMultihash,
+        Quirk::WrapsQuotaError,
+        Quirk::VerifiesPuts,
+        Quirk::HasNoLabels,
+        Quirk::StatesItsLimit,
+    ] {
         assert_eq!(suite::run(quirk).await, Ok(()), "{quirk:?}");
     }
 }
@@ -30,7 +37,7 @@ async fn each_broken_store_violates_its_rule() {
         ("deleting an absent block", &[Quirk::RefusesAbsentDeletes]),
         ("duplicates", &[Quirk::RefusesDuplicates]),
         ("block may be empty", &[Quirk::DropsEmptyBlocks]),
-        ("almost 4 MiB", &[Quirk::CutsLargeBlocks]),
+        ("almost 4 MiB", &[Quirk::CutsLargeBlocks, Quirk::OverstatesItsLimit]),
         ("valid keys", &[Quirk::RefusesVersion0, Quirk::DropsIdentityBlocks, Quirk::RefusesLongDigests]),
         ("any codec", &[Quirk::RefusesUnknownCodecs]),
         (
@@ -62,7 +69,7 @@ async fn each_broken_store_violates_its_rule() {
     }
 }
 
-/// How a store differs from a map keyed by CID. The first five are correct.
+/// How a store differs from a map keyed by CID. The first six are correct.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Quirk {
     ByCid,
@@ -70,6 +77,8 @@ enum Quirk {
     WrapsQuotaError,
     VerifiesPuts,
     HasNoLabels,
+    StatesItsLimit,
+    OverstatesItsLimit,
     IgnoresDeletes,
     HasEverything,
     CutsBatches,
@@ -175,6 +184,8 @@ impl Store {
     fn put(&self, state: &mut State, cid: &Cid, bytes: &Bytes) -> StoreResult<()> {
         self.fail_if(Quirk::RefusesVersion0, cid.version() == cid::Version::V0)?;
         self.fail_if(Quirk::RefusesLongDigests, 32 < cid.hash().size())?;
+        self.fail_if(Quirk::StatesItsLimit, bytes.len() > 1 << 20)?;
+        self.fail_if(Quirk::OverstatesItsLimit, bytes.len() >= 1 << 20)?;
         if self.quirk == Quirk::VerifiesPuts && cid.hash().code() != 0 {
             Block::verify(Multihash::from_bytes(&cid.hash().to_bytes())?, bytes.clone())?;
         }
@@ -207,6 +218,11 @@ impl CidStore for Store {
         self.fail_if(Quirk::RefusesPresentBlocks, keys.iter().any(|key| state.blocks.contains_key(key)))?;
         let limit = if self.quirk == Quirk::CutsBatches { 100 } else { usize::MAX };
         blocks.iter().take(limit).try_for_each(|(cid, bytes)| self.put(&mut state, cid, bytes))
+    }
+
+    fn check_block(&self, _: &Cid, bytes: &[u8]) -> StoreResult<()> {
+        self.fail_if(Quirk::StatesItsLimit, bytes.len() > 1 << 20)?;
+        self.fail_if(Quirk::OverstatesItsLimit, bytes.len() > 1 << 20)
     }
 
     async fn get(&self, cid: &Cid) -> StoreResult<Option<Bytes>> {

@@ -38,6 +38,25 @@ async fn a_wrong_or_oversized_block_is_an_error() {
 }
 
 #[tokio::test(start_paused = true)]
+pub(super) async fn a_block_that_the_store_rejects_is_neither_put_nor_adopted() {
+    let mut group = Group::of(3, 0).await;
+    (1..=3).for_each(|id| group.store(id).0.lock().block_bytes_max = Some(100));
+    let bytes = Bytes::from(vec![7; 101]);
+    let large = cid_of(RAW, &bytes);
+    let refusal = group[1].put(bytes.clone()).await.unwrap_err();
+    assert!(matches!(&refusal, BlockError::Raft(error) if error.kind() == ErrorKind::Invalid));
+    assert_says(&refusal, "the value is too large");
+    assert_says(&group[2].put_many([(large, bytes.clone())]).await.unwrap_err(), "the value is too large");
+    group.store(3).overwrite(&large, Some(bytes));
+    assert!(group[3].adopt([Ok(large)]).await.unwrap_err().partial_adoption().is_some());
+
+    let small = group[1].put(vec![7; 100]).await.unwrap();
+    for id in 1..=3 {
+        assert_eq!(group[id].get_many(&[large, small]).await.unwrap(), [None, Some(vec![7; 100].into())]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_import_outlasts_a_lost_quorum_but_not_for_ever() {
     let mut group = Group::of(2, 0).await;
     let node = group[1].clone();

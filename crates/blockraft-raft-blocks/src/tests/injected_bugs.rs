@@ -5,7 +5,7 @@ use std::panic::catch_unwind;
 
 use crate::planted;
 use crate::tests::{
-    adoptions, catch_ups, cids, costs, decoding, faults, flushes, full_stores, hanging_stores, holders, lists,
+    adoptions, calls, catch_ups, cids, costs, decoding, faults, flushes, full_stores, hanging_stores, holders, lists,
     multihashes, own_state, ownership, read_errors, removals, repairs, restarts, returning_volumes, wrappers,
 };
 
@@ -13,6 +13,8 @@ use crate::tests::{
 fn each_injected_bug_of_a_replicated_block_store_fails_a_test() {
     let cases: &[(&str, fn())] = &[
         ("LocalSnapshotWithoutFlush", restarts::a_power_cut_of_the_only_member_loses_no_put),
+        ("RejectedBlockProposed", calls::a_block_that_the_store_rejects_is_neither_put_nor_adopted),
+        ("RejectedBlockAdopted", calls::a_block_that_the_store_rejects_is_neither_put_nor_adopted),
         ("TornPutKept", restarts::a_power_cut_of_the_only_member_loses_no_put),
         ("FailedStoreFlushRetried", restarts::a_failed_flush_is_never_retried_and_the_log_is_kept),
         ("StoreUncheckedAtStart", repairs::an_emptied_or_rolled_back_store_is_refilled_without_a_read),

@@ -51,6 +51,8 @@ pub(super) struct Content {
     pub(super) is_by_multihash: bool,
     /// The number of blocks that fit.
     pub(super) capacity: Option<usize>,
+    /// A larger block is rejected.
+    pub(super) block_bytes_max: Option<usize>,
     /// Whether `set_owner` has an effect.
     pub(super) keeps_label: bool,
     pub(super) owner: Option<String>,
@@ -206,7 +208,13 @@ impl Store {
 }
 
 impl CidStore for Store {
+    fn check_block(&self, _: &Cid, bytes: &[u8]) -> StoreResult<()> {
+        let is_too_large = self.0.lock().block_bytes_max.is_some_and(|limit| bytes.len() > limit);
+        if is_too_large { Err("the value is too large".into()) } else { Ok(()) }
+    }
+
     async fn put_many(&self, blocks: &[(Cid, Bytes)]) -> StoreResult<()> {
+        blocks.iter().try_for_each(|(cid, bytes)| self.check_block(cid, bytes))?;
         self.call(
             "put_many",
             |calls| calls.writes += 1,

@@ -46,6 +46,10 @@ impl<A: 'static, C: 'static> ExternalData<A, C> {
         self.0.adds_blocks(command)
     }
 
+    pub(crate) fn check(&self, command: &C) -> io::Result<()> {
+        self.0.check(command)
+    }
+
     pub(crate) fn salvage(&self, mut commands: impl Iterator<Item = C>) -> io::Result<()> {
         commands.try_for_each(|command| self.0.salvage(&command))?;
         self.0.finish_salvage()
@@ -71,6 +75,7 @@ trait Layer<A, C>: Send + Sync {
     fn store(&self) -> Arc<dyn ExternalStore>;
     fn snapshot_for(&self, app: &A, purpose: SnapshotPurpose) -> Option<Snapshot>;
     fn adds_blocks(&self, command: &C) -> bool;
+    fn check(&self, command: &C) -> io::Result<()>;
     fn salvage(&self, command: &C) -> io::Result<()>;
     fn finish_salvage(&self) -> io::Result<()>;
     /// The store, if the commands of `A` are its own.
@@ -90,6 +95,10 @@ impl<A, C: 'static> Layer<A, C> for Innermost<C> {
 
     fn adds_blocks(&self, command: &C) -> bool {
         self.0.adds_blocks(command)
+    }
+
+    fn check(&self, command: &C) -> io::Result<()> {
+        self.0.check(command)
     }
 
     fn salvage(&self, command: &C) -> io::Result<()> {
@@ -124,6 +133,10 @@ impl<W, D, A: 'static, C: 'static> Layer<W, D> for Wrapper<W, D, A, C> {
 
     fn adds_blocks(&self, command: &D) -> bool {
         (self.commands)(command).iter().any(|command| self.data.adds_blocks(command))
+    }
+
+    fn check(&self, command: &D) -> io::Result<()> {
+        (self.commands)(command).iter().try_for_each(|command| self.data.check(command))
     }
 
     fn salvage(&self, command: &D) -> io::Result<()> {

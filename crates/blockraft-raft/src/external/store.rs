@@ -74,6 +74,14 @@ pub trait ExternalCommands<C>: ExternalStore {
     /// Whether `command` adds a block. It is then refused while a voter's store is full or may be unmounted.
     fn adds_blocks(&self, command: &C) -> bool;
 
+    /// Refuses a command whose block the store can't take, before it is proposed.
+    ///
+    /// # Errors
+    /// Why the store would reject the block.
+    fn check(&self, _command: &C) -> io::Result<()> {
+        Ok(())
+    }
+
     /// Keeps the blocks of a command whose log entry a snapshot of another member has replaced. The snapshot may omit blocks,
     /// and this log may have one of the copies that made a put durable. The command may be uncommitted. May block.
     ///

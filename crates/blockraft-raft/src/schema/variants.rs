@@ -22,6 +22,16 @@ pub(crate) fn have_same_variants<T: Serialize>(sent: &T, decoded: &T) -> bool {
     (found.count, found.sum) == (expected.count, expected.sum)
 }
 
+/// A digest of the first two variants in `value`, which tells the kinds of commands apart, also in a nested enum.
+pub(crate) fn kind_of<T: Serialize>(value: &T) -> u64 {
+    let first = |count_max| {
+        let mut variants = Variants { count: 0, sum: 0, count_max };
+        let _stopped = value.serialize(&mut variants);
+        variants.sum
+    };
+    first(1).rotate_left(1) ^ first(2)
+}
+
 /// A serializer that writes nothing, and digests the variant indexes regardless of their order.
 struct Variants {
     count: u64,

@@ -3,10 +3,13 @@
 use std::panic::catch_unwind;
 
 use crate::admission::{self, cost};
-use crate::tests::{overload, service};
+use crate::tests::{commands, overload, service};
 
 const CAUGHT_BY: &[(&str, fn())] = &[
     ("OverloadRefusedLate", overload::the_excess_is_refused_early_and_the_rest_succeeds),
+    ("CostlyKindAdmittedAsCheap", overload::a_burst_of_costly_commands_after_cheap_ones_causes_no_outage),
+    ("KindsNotToldApart", overload::a_burst_of_costly_commands_after_cheap_ones_causes_no_outage),
+    ("OversizedCommandCopied", commands::an_oversized_command_is_refused_without_a_copy),
     ("LateCommandSent", overload::a_burst_is_applied_in_batches_that_meet_the_deadline),
     ("BatchIgnoresApplyTime", overload::a_burst_is_applied_in_batches_that_meet_the_deadline),
     ("BatchesShrinkToOneCommand", admission::tests::batches_grow_whatever_the_fixed_cost_of_an_apply),

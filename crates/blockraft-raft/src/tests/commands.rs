@@ -58,6 +58,16 @@ async fn the_largest_commands_pass_a_full_queue_and_a_larger_one_is_refused() {
 }
 
 #[tokio::test(start_paused = true)]
+pub(super) async fn an_oversized_command_is_refused_without_a_copy() {
+    let group = Group::of(1).await;
+    let command = Command::Ignore("x".repeat(4 * COMMAND_BYTES_MAX));
+    let mut call = None;
+    let allocated = allocation_counter::measure(|| call = Some(group[1].append_entry(command))).bytes_total;
+    assert!(allocated < 10_000, "the refusal allocated {allocated} bytes");
+    assert_error(&call.unwrap().await.unwrap_err(), ErrorKind::TooLarge, "split it");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_command_that_cannot_be_decoded_never_reaches_the_log() {
     let group = Group::of(1).await;
     assert_error(&group[1].append_entry(Command::Unreadable).await.unwrap_err(), ErrorKind::Invalid, "can't decode");
@@ -88,15 +98,17 @@ async fn lost_and_doubled_forwards_and_answers_take_effect_once() {
 async fn an_overtaken_batch_is_sent_again() {
     let group = Group::of(3).await;
     let follower = &group[group.roles()[1]];
+    // The first command of a kind is sent alone.
+    follower.append_entry(Command::Push(2)).await.unwrap();
     group.traffic.lock().loses = Some(|message| matches!(message, NodeMessage::Forward(_)));
     let later = async {
         pass(100).await;
-        follower.append_entry(Command::Push(2)).await.unwrap()
+        follower.append_entry(Command::Push(3)).await.unwrap()
     };
-    let (overtaken, later) = tokio::join!(follower.append_entry(Command::Push(3)), later);
-    assert_eq!((later, overtaken.unwrap()), (2, 3));
+    let (overtaken, later) = tokio::join!(follower.append_entry(Command::Push(4)), later);
+    assert_eq!((later, overtaken.unwrap()), (3, 4));
     pass(2_000).await;
-    assert_eq!(follower.read(|list| list.numbers.clone()).await.unwrap(), [1, 2, 3]);
+    assert_eq!(follower.read(|list| list.numbers.clone()).await.unwrap(), [1, 2, 3, 4]);
 }
 
 #[tokio::test(start_paused = true)]

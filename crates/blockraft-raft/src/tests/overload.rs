@@ -83,6 +83,37 @@ pub(super) async fn a_burst_is_applied_in_batches_that_meet_the_deadline() {
 }
 
 #[tokio::test(start_paused = true)]
+pub(super) async fn a_burst_of_costly_commands_after_cheap_ones_causes_no_outage() {
+    for (cheap_rounds, writers) in [(0, 1), (0, 3), (5, 1), (5, 3)] {
+        let cost = Arc::new(Mutex::new(Duration::ZERO));
+        let mut group = Group::planned(3);
+        group.config = RaftConfig::default();
+        for id in 1..=3 {
+            let cost = Arc::clone(&cost);
+            let time =
+                move |work| if let Work::Apply(count) = work { *cost.lock() * count as u32 } else { Duration::ZERO };
+            group.storages.entry(id).or_default().delay_work(move |work| sleep(time(work)));
+        }
+        let group = group.started().await;
+        let burst = |calls, command: fn() -> Command| {
+            let nodes = (0..calls).map(|call| group[1 + call % writers].clone());
+            JoinSet::from_iter(nodes.map(|node| async move { node.append_entry(command()).await })).join_all()
+        };
+        for _ in 0..cheap_rounds {
+            assert!(burst(1_000, || Command::Push(0)).await.iter().all(Result::is_ok));
+        }
+        *cost.lock() = Duration::from_millis(400);
+        let began = Instant::now();
+        let refusals =
+            Vec::from_iter(burst(200, || Command::Ignore(String::new())).await.into_iter().filter_map(Result::err));
+        let unknown = refusals.iter().filter(|error| error.kind() == ErrorKind::Unknown).count();
+        assert!(refusals.len() <= 190 && unknown <= writers as usize, "{unknown} of {} are unknown", refusals.len());
+        group[1].read(|_| ()).await.unwrap();
+        assert!(began.elapsed() < Duration::from_secs(12), "a read waited until {:?}", began.elapsed());
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_high_cost_per_batch_refuses_nothing() {
     let group = group(Duration::from_millis(500), Duration::ZERO).await;
     let calls = offer(&group, &[1], Duration::MAX).await;

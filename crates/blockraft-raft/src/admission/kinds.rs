@@ -1,0 +1,90 @@
+//! Limits the commands of each kind that are under way, so that a costly kind isn't admitted at the price of a cheap one.
+//!
+//! An application takes many commands in one call, so the time of a single command is unknown. But if the state machine has
+//! recently worked for S seconds and applied N commands of one kind for this member, then S / N is an upper bound for their cost.
+//! All members divide the same S, so together they send no more of one kind than fits the time that each allows itself. While the
+//! mix of commands is steady, that is more than their windows admit.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+
+use tokio::time::Instant;
+
+/// A digest of a command's outermost enum variants.
+pub(crate) type Kind = u64;
+
+/// A number of commands for each kind.
+#[derive(Debug, Default)]
+pub(crate) struct KindCounts(BTreeMap<Kind, usize>);
+
+/// What recent applies prove about the cost of each kind.
+#[derive(Debug)]
+pub(crate) struct KindCosts {
+    /// Also the time constant with which measurements lose their weight.
+    request_timeout: Duration,
+    updated: Option<Instant>,
+    /// The time of all members' commands.
+    seconds: f64,
+    /// This member's commands.
+    applied: BTreeMap<Kind, f64>,
+}
+
+impl KindCounts {
+    pub(crate) fn add(&mut self, kinds: impl Iterator<Item = Kind>) {
+        kinds.for_each(|kind| *self.0.entry(kind).or_default() += 1);
+    }
+
+    pub(crate) fn of(&self, kind: Kind) -> usize {
+        self.0.get(&kind).copied().unwrap_or(0)
+    }
+}
+
+impl KindCosts {
+    pub(crate) const fn new(request_timeout: Duration) -> Self {
+        Self { request_timeout, updated: None, seconds: 0.0, applied: BTreeMap::new() }
+    }
+
+    /// Records a call of the state machine.
+    pub(crate) fn worked(&mut self, time: Duration, now: Instant) {
+        let age = self.updated.replace(now).map_or(Duration::ZERO, |updated| now.saturating_duration_since(updated));
+        let weight = (-age.div_duration_f64(self.request_timeout)).exp();
+        // A longer call may have waited for a read, and no command of that cost is sent beside another anyway.
+        self.seconds = self.seconds * weight + time.min(self.request_timeout).as_secs_f64();
+        self.applied.retain(|_, commands| {
+            *commands *= weight;
+            *commands >= FORGOTTEN_BELOW
+        });
+    }
+
+    /// Records this member's commands of the last call.
+    pub(crate) fn applied(&mut self, counts: &KindCounts) {
+        for (kind, commands) in &counts.0 {
+            *self.applied.entry(*kind).or_default() += *commands as f64;
+        }
+    }
+
+    /// How long the commands of one kind may take ahead of a call that has `time_left`.
+    ///
+    /// A short history doesn't show yet what the other `members` are sending, so it leaves each of them an equal part.
+    pub(crate) fn time_allowed(&self, time_left: Duration, members: usize) -> Duration {
+        let history = self.seconds / (self.request_timeout.as_secs_f64() * FULL_HISTORY);
+        time_left.min(self.request_timeout).mul_f64(WORK_MAX * history.min(1.0).max(1.0 / members as f64))
+    }
+
+    /// Whether a call of `commands` and the `under_way` commands of `kind` fit into `time`.
+    ///
+    /// One call is always admitted, since it measures the kind.
+    pub(crate) fn admits(&self, kind: Kind, under_way: usize, commands: usize, time: Duration) -> bool {
+        let fits = |applied: &f64| (under_way + commands) as f64 * self.seconds <= time.as_secs_f64() * applied;
+        under_way == 0 || self.applied.get(&kind).is_some_and(fits)
+    }
+}
+
+/// The commands of one kind may take this share of the time that a call has left. The rest is for its trip.
+const WORK_MAX: f64 = 0.75;
+
+/// So much work, as a share of the request timeout, includes a batch of every member that writes.
+const FULL_HISTORY: f64 = 0.5;
+
+/// A kind counts as unmeasured once its commands weigh less than this.
+const FORGOTTEN_BELOW: f64 = 0.01;
