@@ -5,10 +5,12 @@
 mod checks;
 mod clients;
 mod deletions;
+mod history;
 mod names;
 mod nemesis;
 mod operations;
 mod replacements;
+mod rivals;
 mod volumes;
 
 use blockraft_test_inputs::{replay_hint, rounds, seeds};
@@ -19,7 +21,8 @@ use futures::executor::block_on;
 use futures::future::join_all;
 
 use crate::tests::faults::clients::{Client, Model};
-use crate::tests::faults::names::{Named, Uploader};
+use crate::tests::faults::names::{Named, Uploader, logic_command};
+use crate::tests::faults::rivals::{LogicCommand, Rivals};
 use crate::tests::faults::nemesis::Nemesis;
 use crate::tests::group::TestApp;
 use crate::tests::store::{Cids, Store, delete, put};
@@ -58,22 +61,23 @@ fn an_eviction_that_deletes_a_shared_block_is_noticed() {
 /// Each seed has its own runtime, which ends the members that still run.
 #[tokio::main(flavor = "current_thread", start_paused = true)]
 pub(super) async fn run(seed: u64) {
-    simulate(seed, &Model::<Cids>::new(), async || {}).await;
+    simulate(seed, &Model::<Cids>::new(), None, async || {}).await;
 }
 
 #[tokio::main(flavor = "current_thread", start_paused = true)]
 async fn run_with_names<const COUNTS_USES: bool>(seed: u64) {
     let model = Model::<Named<COUNTS_USES>>::new();
     let mut uploader = Uploader::new(StdRng::seed_from_u64(!seed));
-    let nemesis = simulate(seed, &model, async || uploader.work(&model).await).await;
+    let nemesis = simulate(seed, &model, Some(logic_command), async || uploader.work(&model).await).await;
     uploader.check(nemesis.group.nodes.values()).await;
 }
 
 /// `more_work` runs beside the clients in each round.
-async fn simulate<A: TestApp>(seed: u64, model: &Model<A>, mut more_work: impl AsyncFnMut()) -> Nemesis<'_, A> {
+async fn simulate<A: TestApp>(seed: u64, model: &Model<A>, logic: Option<LogicCommand<A>>, mut more_work: impl AsyncFnMut()) -> Nemesis<'_, A> {
     let mut chance = StdRng::seed_from_u64(seed);
     let mut clients = [1, 2, 3].map(|id| Client::new(id, StdRng::from_rng(&mut chance)));
     let mut nemesis = Nemesis::start(seed, chance, model).await;
+    let rivals = Rivals::new(seed, model, logic);
     // Only a member that joins before the first compaction replays the group's past.
     let has_early_join = nemesis.chance.random_bool(0.3);
     if has_early_join {
@@ -84,13 +88,14 @@ async fn simulate<A: TestApp>(seed: u64, model: &Model<A>, mut more_work: impl A
     // The new member's store may be full.
     assert!(has_early_join || !model.settled(tokio::time::Instant::now()).is_empty());
     for _ in 0..ROUNDS {
-        tokio::join!(join_all(clients.iter_mut().map(|client| client.work(model))), nemesis.inject(), more_work());
+        tokio::join!(join_all(clients.iter_mut().map(|client| client.work(model))), rivals.work(), nemesis.inject(), more_work());
         nemesis.check_copies().await;
         nemesis.check_deletions().await;
         nemesis.sometimes_ignore_codecs().await;
     }
     nemesis.check_stores().await;
     nemesis.check_deletions().await;
+    rivals.check(nemesis.group.nodes.values()).await;
     nemesis
 }
 

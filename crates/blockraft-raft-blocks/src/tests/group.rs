@@ -48,6 +48,8 @@ pub(super) struct Traffic {
     /// The members that change the last byte of each transfer.
     pub(super) liars: BTreeSet<u64>,
     pub(super) loses_transfers: bool,
+    /// The member that receives no frames, while its own still arrive.
+    pub(super) deaf: Option<u64>,
     /// Milliseconds before a transfer arrives, and from then until its sender knows that.
     pub(super) transfer_time: u64,
     pub(super) confirmation_time: u64,
@@ -252,6 +254,9 @@ impl Hooks for Link {
 
     fn send(&self, to: NodeId, frame: Bytes) -> Result<(), SendError> {
         SendError::check_size(&frame)?;
+        if self.traffic.lock().deaf == Some(to.0) {
+            return Ok(());
+        }
         self.traffic.lock().frames.iter_mut().for_each(|frames| frames.push(frame.clone()));
         let _runtime_has_ended = self.under_way.send((Instant::now() + Duration::from_millis(1), to, frame));
         Ok(())

@@ -10,21 +10,45 @@ use cid::Cid;
 
 use crate::tests::faults::checks::number_in;
 use crate::tests::faults::clients::Model;
+use crate::tests::faults::history::Change;
 use crate::tests::group::{pass, soon};
 use crate::tests::store::{Store, cid, data};
-use crate::{AttachedBlock, BlocksWithState, State, StateLogic, StateNode, Transaction};
+use crate::{AttachedBlock, BlocksWithState, State, StateCommand, StateLogic, StateNode, Transaction};
 
 /// Each name lists some blocks, and each block has a count of its uses. The negative control ignores those counts.
 pub(super) struct Names<const COUNTS_USES: bool>;
 
 pub(super) type Named<const COUNTS_USES: bool> = BlocksWithState<Names<COUNTS_USES>, Store>;
 
+#[derive(serde::Serialize, serde::Deserialize)]
+pub(super) enum NameCommand {
+    /// Gives the attached blocks this name. Names rise, so the first one is the oldest.
+    Upload(u32),
+    /// Puts the attached block without a name.
+    Put,
+    /// Deletes a block that has no name.
+    Delete(u32),
+}
+
+/// The command for a change of the rivals.
+pub(super) fn logic_command(change: Change, number: u32) -> StateCommand<NameCommand, Store> {
+    if change == Change::LogicPut {
+        StateCommand::with_blocks(NameCommand::Put, [(cid(number), data(number))]).unwrap()
+    } else {
+        StateCommand::new(NameCommand::Delete(number))
+    }
+}
+
 impl<const COUNTS_USES: bool> StateLogic for Names<COUNTS_USES> {
-    /// The name for the attached blocks. Names rise, so the first one is the oldest.
-    type Command = u32;
+    type Command = NameCommand;
     type Reply = ();
 
-    fn apply(transaction: &mut Transaction<'_>, name: u32, blocks: Vec<AttachedBlock>) {
+    fn apply(transaction: &mut Transaction<'_>, command: NameCommand, blocks: Vec<AttachedBlock>) {
+        let name = match command {
+            NameCommand::Upload(name) => name,
+            NameCommand::Put => return blocks.into_iter().for_each(|block| _ = transaction.put_block(block)),
+            NameCommand::Delete(number) => return _ = transaction.delete_block(&cid(number)),
+        };
         transaction.insert(name_key(name), blocks.iter().flat_map(|block| block.cid().to_bytes()).collect::<Vec<u8>>());
         for block in blocks {
             transaction.insert(uses_key(block.cid()), [uses(transaction, block.cid()) + 1]);
@@ -83,7 +107,7 @@ impl Uploader {
             // A member that lags or has just restarted must not have a name without its blocks either.
             let _unless_stopped = node.read_stale(check_names).await;
             let numbers = [(); 2].map(|()| FIRST_NUMBER + self.next_name + self.chance.random_range(0..6));
-            if soon(node.execute_with(self.next_name, numbers.map(|number| (cid(number), data(number))))).await.is_ok()
+            if soon(node.execute_with(NameCommand::Upload(self.next_name), numbers.map(|number| (cid(number), data(number))))).await.is_ok()
             {
                 self.acknowledged = Some(self.next_name);
             }

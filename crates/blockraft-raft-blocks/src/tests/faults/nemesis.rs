@@ -37,6 +37,10 @@ pub(super) enum Fault {
     FailedSync,
     FailedSyncInRefill,
     Partition,
+    /// A member hears nothing, possibly for longer than the request timeout, while the others hear it.
+    Deafness,
+    /// A clean shutdown during the clients' calls and one of the operator's.
+    Shutdown,
     /// A member falls behind the others' logs, and is interrupted while it catches up.
     CatchUp,
     EmptiedStore,
@@ -149,6 +153,12 @@ impl<'a, A: TestApp> Nemesis<'a, A> {
             | Fault::Partition => {
                 self.interrupt(fault, id).await;
             }
+            Fault::Deafness => {
+                self.group.traffic.lock().deaf = Some(id);
+                pass(self.chance.random_range(0..2 * REQUEST_TIMEOUT.as_millis() as u64)).await;
+                self.group.traffic.lock().deaf = None;
+            }
+            Fault::Shutdown => self.shut_down_during_call(id).await,
             Fault::FailedSyncInRefill => {
                 self.destroy(Fault::EmptiedStore, id).await;
                 // The refill begins after the save that ends the check.
@@ -449,4 +459,7 @@ const FAULTS: &[Fault] = &[
     Fault::LostBlock,
     Fault::DeleteUntracked,
     Fault::Backup,
+    Fault::Deafness,
+    Fault::Shutdown,
+    Fault::Shutdown,
 ];
