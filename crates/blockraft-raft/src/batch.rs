@@ -2,7 +2,7 @@
 
 use std::io;
 
-use blockraft_types::{BootNonce, Entry, EntryKind, NodeId, Sequence};
+use blockraft_types::{BootNonce, Entry, EntryKind, LogIndex, NodeId, Sequence};
 use bytes::Bytes;
 
 use crate::admission::kinds::Kind;
@@ -18,12 +18,44 @@ pub(crate) struct BatchId {
     pub(crate) sequence: Sequence,
 }
 
-/// Writes the version and the id in postcard's encoding, then each command after four bytes of length.
-pub(crate) fn encode<'a>(id: BatchId, commands: impl Iterator<Item = &'a [u8]> + Clone) -> Bytes {
+/// What precedes the commands of a batch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Header {
+    pub(crate) id: BatchId,
+    /// An index that the proposer had applied at least the retention time of request ids ago.
+    ///
+    /// `None` in format 1, the only one that release 0.7.0 reads. Proposers write format 2 from protocol 2 on.
+    pub(crate) horizon: Option<LogIndex>,
+}
+
+impl From<BatchId> for Header {
+    fn from(id: BatchId) -> Self {
+        Self { id, horizon: None }
+    }
+}
+
+impl Header {
+    fn take_from(body: &[u8]) -> Option<(Self, &[u8])> {
+        let ((format, node, boot, sequence), rest) = postcard::take_from_bytes(body).ok()?;
+        let (horizon, rest) = match format {
+            FORMAT_1 => (None, rest),
+            FORMAT_2 => postcard::take_from_bytes(rest).map(|(horizon, rest)| (Some(horizon), rest)).ok()?,
+            _ => return None,
+        };
+        Some((Self { id: BatchId { node, boot, sequence }, horizon }, rest))
+    }
+}
+
+/// Writes the format, the id and any horizon in postcard's encoding, then each command after four bytes of length.
+pub(crate) fn encode<'a>(header: impl Into<Header>, commands: impl Iterator<Item = &'a [u8]> + Clone) -> Bytes {
     let room = HEADER_BYTES_MAX + commands.clone().map(|command| 4 + command.len()).sum::<usize>();
-    let header = (VERSION, id.node, id.boot, id.sequence);
+    let Header { id, horizon } = header.into();
     let mut body = Vec::with_capacity(room);
-    postcard::to_extend(&header, &mut body).expect("numbers have an encoding");
+    let written = match horizon {
+        None => postcard::to_extend(&(FORMAT_1, id.node, id.boot, id.sequence), &mut body),
+        Some(horizon) => postcard::to_extend(&(FORMAT_2, id.node, id.boot, id.sequence, horizon), &mut body),
+    };
+    written.expect("numbers have an encoding");
     for command in commands {
         body.extend_from_slice(&(command.len() as u32).to_le_bytes());
         body.extend_from_slice(command);
@@ -31,12 +63,16 @@ pub(crate) fn encode<'a>(id: BatchId, commands: impl Iterator<Item = &'a [u8]> +
     body.into()
 }
 
-/// Reads the id and the commands.
-pub(crate) fn decode(body: &[u8]) -> io::Result<(BatchId, impl Iterator<Item = io::Result<&[u8]>>)> {
+/// The same batch with `horizon`.
+pub(crate) fn with_horizon(body: Bytes, horizon: Option<LogIndex>) -> Bytes {
+    let Some((header, rest)) = Header::take_from(&body) else { return body };
+    [&encode(Header { horizon, ..header }, core::iter::empty()), rest].concat().into()
+}
+
+/// Reads the header and the commands.
+pub(crate) fn decode(body: &[u8]) -> io::Result<(Header, impl Iterator<Item = io::Result<&[u8]>>)> {
     let unknown = || io::Error::other("the entry has an unknown format: upgrade this member");
-    let Ok(((VERSION, node, boot, sequence), mut rest)) = postcard::take_from_bytes(body) else {
-        return Err(unknown());
-    };
+    let (header, mut rest) = Header::take_from(body).ok_or_else(unknown)?;
     let commands = core::iter::from_fn(move || {
         let bytes = Some(core::mem::take(&mut rest)).filter(|bytes| !bytes.is_empty())?;
         let split =
@@ -45,7 +81,7 @@ pub(crate) fn decode(body: &[u8]) -> io::Result<(BatchId, impl Iterator<Item = i
         rest = later;
         Some(Ok(command))
     });
-    Ok((BatchId { node, boot, sequence }, commands))
+    Ok((header, commands))
 }
 
 /// The entry at which members freeze their states for a comparison. No member executes a batch with the number zero.
@@ -56,7 +92,7 @@ pub(crate) fn marker(asker: NodeId, token: u64) -> Bytes {
 /// The asker and the token, if `entry` is a marker.
 pub(crate) fn as_marker(entry: &Entry) -> Option<(NodeId, u64)> {
     let is_short = entry.body.len() <= HEADER_BYTES_MAX && entry.head.kind == EntryKind::Command;
-    let (id, _) = is_short.then(|| decode(&entry.body))?.ok()?;
+    let (Header { id, .. }, _) = is_short.then(|| decode(&entry.body))?.ok()?;
     (id.sequence == Sequence(0)).then_some((id.node, id.boot.0))
 }
 
@@ -140,11 +176,14 @@ pub fn command_too_large(bytes: usize) -> Error {
         .saying(format_args!("the command has {bytes} bytes, and the limit is {COMMAND_BYTES_MAX}: split it"))
 }
 
-const VERSION: u8 = 1;
-const HEADER_BYTES_MAX: usize = 31;
+const FORMAT_1: u8 = 1;
+const FORMAT_2: u8 = 2;
+const HEADER_BYTES_MAX: usize = 41;
 
 /// What precedes the first command of a batch: the header, and the command's length.
 const PREFIX_BYTES_MAX: usize = HEADER_BYTES_MAX + 4;
+
+const _: () = assert!(PREFIX_BYTES_MAX + COMMAND_BYTES_MAX <= 4 << 20);
 
 #[cfg(test)]
 mod tests {

@@ -1,6 +1,6 @@
 //! An application as the driver's state machine.
 
-use core::sync::atomic::Ordering;
+use core::sync::atomic::{AtomicBool, Ordering};
 use std::collections::BTreeMap;
 use std::io::{self, BufRead};
 use std::sync::{Arc, Weak};
@@ -15,7 +15,7 @@ use tracing::warn;
 use crate::admission::cost::Apply;
 use crate::app::{App, incomplete_batch};
 use crate::applied::Applied;
-use crate::batch;
+use crate::batch::{self, Header};
 use crate::cancellable::Cancellable;
 use crate::digest::Digests;
 use crate::external::command::EncodedCommand;
@@ -37,6 +37,8 @@ pub(crate) struct Machine<A: App> {
     schema: Arc<Schema>,
     log: Arc<dyn LogReader>,
     external: Option<ExternalData<A, A::Command>>,
+    /// Whether this process has told the store of protocol 2. The switch is part of every later state.
+    has_entered_protocol_2: AtomicBool,
 }
 
 /// The parts of a state machine that requests use beside the driver.
@@ -117,7 +119,8 @@ impl<A: App> Machine<A> {
         writes.skipped(replica.applied.executed(writes.own.node));
         let external = replica.app.external_data();
         flusher.state.set(Some(replica));
-        Self { flusher: Arc::new(flusher), writes, digests: Arc::default(), schema, log, external }
+        let flusher = Arc::new(flusher);
+        Self { flusher, writes, digests: Arc::default(), schema, log, external, has_entered_protocol_2: false.into() }
     }
 
     pub(crate) fn handle(&self) -> MachineHandle<A> {
@@ -132,6 +135,7 @@ impl<A: App> Machine<A> {
             // A removal within a snapshot doesn't tell which batches came before it.
             let was_removed = applied.membership.is_removed(self.writes.own.node);
             let (mut commands, mut originals) = (Vec::new(), BTreeMap::new());
+            let mut first_of_protocol_2 = None;
             for Entry { head, body } in entries {
                 index = head.position.index;
                 self.flusher.applied_bytes.fetch_add(body.len() as u64 + ENTRY_BYTES, Ordering::Relaxed);
@@ -139,9 +143,13 @@ impl<A: App> Machine<A> {
                 if head.kind != EntryKind::Command {
                     continue;
                 }
-                let (batch, encoded) = batch::decode(body)?;
+                let (Header { id: batch, horizon }, encoded) = batch::decode(body)?;
                 if !applied.admit(batch) {
                     continue;
+                }
+                if horizon.is_some() && !self.has_entered_protocol_2.load(Ordering::Relaxed) {
+                    self.has_entered_protocol_2.store(true, Ordering::Relaxed);
+                    first_of_protocol_2 = Some((commands.len(), index));
                 }
                 let (before, is_own) = (commands.len(), batch.node == self.writes.own.node);
                 for bytes in encoded {
@@ -153,15 +161,26 @@ impl<A: App> Machine<A> {
                         .take_originals(batch, |place, original| drop(originals.insert(before + place, original)));
                 }
             }
-            for (part, first) in commands.chunks(APPLIED_COMMANDS_MAX).zip((0..).step_by(APPLIED_COMMANDS_MAX)) {
-                let encoded = part.iter().zip(first..).map(|(command, place)| EncodedCommand {
-                    bytes: command.body.slice_ref(command.bytes),
-                    original: originals.remove(&place),
-                });
-                let decoded = self.external.as_ref().and_then(|data| data.decode(encoded));
-                let all = apply_commands(app, part, decoded.unwrap_or_default(), &mut index)?.into_iter().zip(part);
-                replies.extend(all.filter(|(_, command)| command.is_own).map(|(reply, _)| reply));
+            let mut apply = |commands: &[Encoded<'_>], start: usize, index: &mut LogIndex| {
+                let firsts = (start..).step_by(APPLIED_COMMANDS_MAX);
+                for (part, first) in commands.chunks(APPLIED_COMMANDS_MAX).zip(firsts) {
+                    let encoded = part.iter().zip(first..).map(|(command, place)| EncodedCommand {
+                        bytes: command.body.slice_ref(command.bytes),
+                        original: originals.remove(&place),
+                    });
+                    let decoded = self.external.as_ref().and_then(|data| data.decode(encoded));
+                    let all = apply_commands(app, part, decoded.unwrap_or_default(), index)?.into_iter().zip(part);
+                    replies.extend(all.filter(|(_, command)| command.is_own).map(|(reply, _)| reply));
+                }
+                Ok::<_, io::Error>(())
+            };
+            let (earlier, later) = commands.split_at(first_of_protocol_2.map_or(0, |(place, _)| place));
+            apply(earlier, 0, &mut index)?;
+            if let (Some((_, entry)), Some(store)) = (first_of_protocol_2, &self.flusher.state.store) {
+                index = entry;
+                store.enter_protocol_2()?;
             }
+            apply(later, earlier.len(), &mut index)?;
             index = applied.position.index;
             is_removed_now = !was_removed && applied.membership.is_removed(self.writes.own.node);
             app.database().map_or(Ok(()), |database| database.commit(&applied.to_record()?))?;

@@ -7,7 +7,7 @@ use blockraft_driver::forwarding::{Route, answer_of};
 use blockraft_driver::{Committed, ProposeError, RoleStatus};
 use blockraft_frames::node::{ForwardResult, NotProposed};
 use blockraft_peers::Repeat;
-use blockraft_types::Term;
+use blockraft_types::{LogIndex, Term};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -16,6 +16,7 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::admission::BATCHES_MAX;
 use crate::admission::backlog::{Progress, sample_interval};
 use crate::app::App;
+use crate::batch;
 use crate::message::Message;
 use crate::running::{RETRY_PAUSE, Running};
 use crate::tasks::Tasks;
@@ -61,6 +62,7 @@ async fn propose_batches<A: App>(
         let Some(Outgoing { sequence, body, commands, time_needed, settled }) = writes.begin(Instant::now()) else {
             continue;
         };
+        let body = batch::with_horizon(body, (running.health.versions.protocol() >= 2).then_some(LogIndex::ZERO));
         has_many_callers = 1 < commands;
         tokio::select! {
             biased;

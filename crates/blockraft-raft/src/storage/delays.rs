@@ -59,7 +59,7 @@ impl WorkCounter {
     }
 
     fn new_commands(&mut self, entry: &Entry) -> usize {
-        let Ok((id, commands)) = batch::decode(&entry.body) else { return 0 };
+        let Ok((batch::Header { id, .. }, commands)) = batch::decode(&entry.body) else { return 0 };
         let newest = self.newest.entry(id.node).or_default();
         if core::mem::replace(newest, id.sequence.max(*newest)) < id.sequence { commands.count() } else { 0 }
     }

@@ -143,7 +143,7 @@ fn a_cut_or_newer_batch_is_an_error() {
     let count = |body: &[u8]| Some(batch::decode(body).ok()?.1.collect::<io::Result<Vec<_>>>().ok()?.len());
     let mut body = batch::encode(BATCH, COMMANDS.into_iter()).to_vec();
     assert_eq!((0..=body.len()).filter_map(|end| count(&body[..end])).collect::<Vec<_>>(), [0, 1, 2]);
-    body[0] += 1;
+    body[0] = 3;
     assert_eq!(count(&body), None);
 }
 

@@ -36,7 +36,7 @@ fn mutated_member_lists_round_trip_within_their_limits() {
 
 #[test]
 fn mutated_batches_round_trip() {
-    fn read(body: &[u8]) -> Option<(batch::BatchId, Vec<&[u8]>)> {
+    fn read(body: &[u8]) -> Option<(batch::Header, Vec<&[u8]>)> {
         let (id, commands) = batch::decode(body).ok()?;
         Some((id, commands.collect::<io::Result<_>>().ok()?))
     }
