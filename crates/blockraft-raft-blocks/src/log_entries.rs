@@ -1,4 +1,4 @@
-//! Divides any number of commands into log entries, and repeats those through elections and overload.
+//! Divides any number of commands into log entries, and waits for those through elections and overload.
 
 use blockraft_raft::{COMMAND_BYTES_MAX, Error, ErrorKind, RaftNode};
 use bytes::Bytes;
@@ -11,6 +11,8 @@ use crate::cid_store::CidStore;
 use crate::error::BlockError;
 
 /// Passes the commands to `submit` in entries of a moderate size, several at a time. Returns the sum of its results.
+///
+/// After an error, it waits for the entries that are under way. So only after [`ErrorKind::Unknown`] can one still take effect.
 pub(crate) async fn in_entries<S: CidStore, F: Future<Output = Result<usize, BlockError>> + Send>(
     commands: impl Iterator<Item = Result<CidCommand<S>, BlockError>> + Send,
     submit: impl Fn(Vec<CidCommand<S>>) -> F + Send,
@@ -18,13 +20,30 @@ pub(crate) async fn in_entries<S: CidStore, F: Future<Output = Result<usize, Blo
     let mut commands = commands.fuse().peekable();
     let mut under_way = stream::FuturesUnordered::new();
     let mut changed = 0;
+    let mut failure = None;
     loop {
-        while under_way.len() < ENTRIES_MAX && commands.peek().is_some() {
-            under_way.push(submit(next_entry(&mut commands)?));
+        while failure.is_none() && under_way.len() < ENTRIES_MAX && commands.peek().is_some() {
+            match next_entry(&mut commands) {
+                Ok(entry) => under_way.push(submit(entry)),
+                Err(error) => failure = Some(error),
+            }
         }
-        let Some(count) = under_way.next().await else { return Ok(changed) };
-        changed += count?;
+        match under_way.next().await {
+            Some(Ok(count)) => changed += count,
+            Some(Err(error)) if failure.is_none() || is_unknown(&error) => failure = Some(error),
+            Some(Err(_)) => {}
+            None => break,
+        }
     }
+    match failure {
+        None => Ok(changed),
+        Some(BlockError::Raft(error)) => Err(error.after_changes(changed).into()),
+        Some(error) => Err(error),
+    }
+}
+
+fn is_unknown(error: &BlockError) -> bool {
+    matches!(error, BlockError::Raft(error) if error.kind() == ErrorKind::Unknown)
 }
 
 pub(crate) async fn count_changes<A: BlockApp>(
@@ -50,22 +69,23 @@ fn next_entry<S: CidStore>(
     Ok(entry)
 }
 
-/// Repeats the entry through elections and overload.
+/// Appends the entry at most once, and waits for that through elections and overload.
+///
+/// Only an attempt that had no effect is repeated. While one is in doubt, the member resends it under the same batch number.
 pub(crate) async fn append<A: BlockApp>(
     node: &RaftNode<A>,
     entry: Vec<CidCommand<A::Store>>,
 ) -> Result<Vec<bool>, Error> {
     let start = Instant::now();
-    let mut unknown = None;
     loop {
-        let error = match node.append_entries(entry.iter().cloned().map(A::command)).await {
+        let extra_wait = RETRY_TIME.saturating_sub(start.elapsed());
+        let error = match node.append_entries_with_extra_wait(entry.iter().cloned().map(A::command), extra_wait).await {
             Ok(replies) => return Ok(replies.iter().map(A::has_changed).collect()),
             Err(error) => error,
         };
-        if !matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::Unknown) || RETRY_TIME <= start.elapsed() {
-            return Err(unknown.unwrap_or(error));
+        if error.kind() != ErrorKind::Unavailable || start.elapsed() >= RETRY_TIME {
+            return Err(error);
         }
-        unknown = unknown.or_else(|| Some(error).filter(|error| error.kind() == ErrorKind::Unknown));
         sleep(RETRY_PAUSE).await;
     }
 }

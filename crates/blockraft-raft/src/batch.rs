@@ -1,5 +1,6 @@
 //! The body of a log entry: commands that one member took at the same time.
 
+use core::time::Duration;
 use std::io;
 
 use blockraft_types::{BootNonce, Entry, EntryKind, LogIndex, NodeId, Sequence};
@@ -28,12 +29,6 @@ pub(crate) struct Header {
     pub(crate) horizon: Option<LogIndex>,
 }
 
-impl From<BatchId> for Header {
-    fn from(id: BatchId) -> Self {
-        Self { id, horizon: None }
-    }
-}
-
 impl Header {
     fn take_from(body: &[u8]) -> Option<(Self, &[u8])> {
         let ((format, node, boot, sequence), rest) = postcard::take_from_bytes(body).ok()?;
@@ -47,9 +42,8 @@ impl Header {
 }
 
 /// Writes the format, the id and any horizon in postcard's encoding, then each command after four bytes of length.
-pub(crate) fn encode<'a>(header: impl Into<Header>, commands: impl Iterator<Item = &'a [u8]> + Clone) -> Bytes {
+pub(crate) fn encode<'a>(Header { id, horizon }: Header, commands: impl Iterator<Item = &'a [u8]> + Clone) -> Bytes {
     let room = HEADER_BYTES_MAX + commands.clone().map(|command| 4 + command.len()).sum::<usize>();
-    let Header { id, horizon } = header.into();
     let mut body = Vec::with_capacity(room);
     let written = match horizon {
         None => postcard::to_extend(&(FORMAT_1, id.node, id.boot, id.sequence), &mut body),
@@ -61,12 +55,6 @@ pub(crate) fn encode<'a>(header: impl Into<Header>, commands: impl Iterator<Item
         body.extend_from_slice(command);
     }
     body.into()
-}
-
-/// The same batch with `horizon`.
-pub(crate) fn with_horizon(body: Bytes, horizon: Option<LogIndex>) -> Bytes {
-    let Some((header, rest)) = Header::take_from(&body) else { return body };
-    [&encode(Header { horizon, ..header }, core::iter::empty()), rest].concat().into()
 }
 
 /// Reads the header and the commands.
@@ -86,7 +74,8 @@ pub(crate) fn decode(body: &[u8]) -> io::Result<(Header, impl Iterator<Item = io
 
 /// The entry at which members freeze their states for a comparison. No member executes a batch with the number zero.
 pub(crate) fn marker(asker: NodeId, token: u64) -> Bytes {
-    encode(BatchId { node: asker, boot: BootNonce(token), sequence: Sequence(0) }, core::iter::empty())
+    let id = BatchId { node: asker, boot: BootNonce(token), sequence: Sequence(0) };
+    encode(Header { id, horizon: None }, core::iter::empty())
 }
 
 /// The asker and the token, if `entry` is a marker.
@@ -111,6 +100,8 @@ pub(crate) struct Call {
     pub(crate) kind: Kind,
     /// The kinds of the other commands.
     pub(crate) later_kinds: Vec<Kind>,
+    /// How long the caller waits beyond the request timeout, once the commands may be in a log.
+    pub(crate) extra_wait: Duration,
 }
 
 impl Call {
@@ -124,6 +115,7 @@ impl Call {
             splits: Vec::new(),
             originals: Vec::new(),
             adds_blocks: false,
+            extra_wait: Duration::ZERO,
             kind: 0,
             later_kinds: Vec::new(),
         }
@@ -138,12 +130,12 @@ impl Call {
     ///
     /// `None` if the call has several commands, if an earlier batch shares its bytes, or if the entry would keep much unused
     /// memory.
-    pub(crate) fn share_as_batch(&mut self, id: BatchId) -> Option<Bytes> {
+    pub(crate) fn share_as_batch(&mut self, header: Header) -> Option<Bytes> {
         let is_compact = self.bytes.capacity() - self.bytes.len() <= self.bytes.len() / 8;
         if !self.splits.is_empty() || self.shared.is_some() || !is_compact {
             return None;
         }
-        let header = encode(id, core::iter::empty());
+        let header = encode(header, core::iter::empty());
         let length = self.size() as u32;
         let start = HEADER_BYTES_MAX.checked_sub(header.len())?;
         self.bytes.get_mut(start..HEADER_BYTES_MAX)?.copy_from_slice(&header);
@@ -187,32 +179,34 @@ const _: () = assert!(PREFIX_BYTES_MAX + COMMAND_BYTES_MAX <= 4 << 20);
 
 #[cfg(test)]
 mod tests {
-    use super::{BatchId, BootNonce, Call, NodeId, Sequence, encode};
+    use super::{BatchId, BootNonce, Call, Header, LogIndex, NodeId, Sequence, encode};
 
     #[test]
     fn a_lone_command_shares_its_memory_with_its_first_batch_only() {
-        for number in [1, u64::MAX] {
+        for (number, horizon) in [(1, None), (u64::MAX, None), (u64::MAX, Some(LogIndex(u64::MAX)))] {
             let id = BatchId { node: NodeId(number), boot: BootNonce(number), sequence: Sequence(number) };
+            let header = Header { id, horizon };
             let command = [7; 1_000];
             let mut call = Call::new();
             call.bytes.extend_from_slice(&command);
             let end = call.bytes.as_ptr_range().end;
-            let batch = call.share_as_batch(id).unwrap();
-            assert_eq!(batch, encode(id, [command.as_slice()].into_iter()));
+            let batch = call.share_as_batch(header).unwrap();
+            assert_eq!(batch, encode(header, [command.as_slice()].into_iter()));
             assert_eq!(batch.as_ptr_range().end, end);
-            assert_eq!(call.share_as_batch(BatchId { sequence: Sequence(2), ..id }), None);
-            assert_eq!((call.size(), encode(id, call.commands())), (command.len(), batch));
+            assert_eq!(call.share_as_batch(Header { id: BatchId { sequence: Sequence(2), ..id }, horizon }), None);
+            assert_eq!((call.size(), encode(header, call.commands())), (command.len(), batch));
         }
     }
 
     #[test]
     fn several_commands_and_oversized_buffers_are_not_shared() {
         let id = BatchId { node: NodeId(1), boot: BootNonce(1), sequence: Sequence(1) };
+        let header = Header { id, horizon: None };
         let [mut several, mut oversized] = [Call::new(), Call::new()];
         several.bytes.extend_from_slice(&[7; 1_000]);
         several.splits.push(500);
         oversized.bytes.reserve(2_000);
         oversized.bytes.extend_from_slice(&[7; 1_000]);
-        assert_eq!((several.share_as_batch(id), oversized.share_as_batch(id)), (None, None));
+        assert_eq!((several.share_as_batch(header), oversized.share_as_batch(header)), (None, None));
     }
 }

@@ -23,6 +23,7 @@ use crate::external::data::ExternalData;
 use crate::external::salvage::salvage;
 use crate::flusher::Flusher;
 use crate::observer::Measurement;
+use crate::requests::stamp::Stamp;
 use crate::schema::Schema;
 use crate::snapshot::{SnapshotReader, decode};
 use crate::state::Replica;
@@ -153,7 +154,7 @@ impl<A: App> Machine<A> {
                 }
                 let (before, is_own) = (commands.len(), batch.node == self.writes.own.node);
                 for bytes in encoded {
-                    commands.push(Encoded { index, body, bytes: bytes?, is_own });
+                    commands.push(Encoded { index, horizon, body, bytes: bytes?, is_own });
                 }
                 if is_own {
                     own.push((batch, commands.len() - before));
@@ -281,6 +282,7 @@ impl<A: App> StateMachine for Machine<A> {
 /// A command in an entry.
 struct Encoded<'a> {
     index: LogIndex,
+    horizon: Option<LogIndex>,
     body: &'a Bytes,
     bytes: &'a [u8],
     /// Whether this member proposed it, and so needs the reply.
@@ -297,7 +299,8 @@ fn apply_commands<A: App>(
     let (mut undecodable, mut untaken, mut decoded) = (None, commands.iter(), decoded.into_iter());
     let next = |command: &Encoded<'_>| {
         *index = command.index;
-        let decoded = decoded.next().map_or_else(|| decode(command.bytes), Ok);
+        let stamp = Stamp { index: command.index, horizon: command.horizon };
+        let decoded = decoded.next().map_or_else(|| stamp.during(|| decode(command.bytes)), Ok);
         decoded.map(|decoded| (command.index, decoded)).map_err(|error| undecodable = Some(error)).ok()
     };
     let replies = app.apply_batch(&mut untaken.by_ref().map_while(next).fuse())?;

@@ -7,7 +7,7 @@ use blockraft_driver::forwarding::{Route, answer_of};
 use blockraft_driver::{Committed, ProposeError, RoleStatus};
 use blockraft_frames::node::{ForwardResult, NotProposed};
 use blockraft_peers::Repeat;
-use blockraft_types::{LogIndex, Term};
+use blockraft_types::Term;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -16,8 +16,8 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::admission::BATCHES_MAX;
 use crate::admission::backlog::{Progress, sample_interval};
 use crate::app::App;
-use crate::batch;
 use crate::message::Message;
+use crate::requests::horizon::Horizon;
 use crate::running::{RETRY_PAUSE, Running};
 use crate::tasks::Tasks;
 use crate::writes::{Outgoing, Writes};
@@ -27,10 +27,11 @@ pub(crate) fn spawn_proposers<A: App>(tasks: &Tasks, running: &Arc<Running<A>>, 
     let mut roles = running.roles.clone();
     roles.mark_changed();
     let roles = Arc::new(Mutex::new(roles));
+    let horizon = Arc::new(Mutex::new(Horizon::new(running.request_timeout)));
     for _ in 0..BATCHES_MAX {
-        tasks.spawn(propose_batches(Arc::clone(running), Arc::clone(writes), Arc::clone(&roles)));
+        tasks.spawn(propose_batches(Arc::clone(running), Arc::clone(writes), Arc::clone(&roles), Arc::clone(&horizon)));
     }
-    tasks.spawn(report_backlog(Arc::clone(running), Arc::clone(writes)));
+    tasks.spawn(report_backlog(Arc::clone(running), Arc::clone(writes), horizon));
 }
 
 /// Sends one batch at a time. The commands that arrive meanwhile form the next batch.
@@ -40,6 +41,7 @@ async fn propose_batches<A: App>(
     running: Arc<Running<A>>,
     writes: Arc<Writes<A::Reply>>,
     roles: Arc<Mutex<watch::Receiver<RoleStatus>>>,
+    horizon: Arc<Mutex<Horizon>>,
 ) {
     let mut has_many_callers = false;
     let mut back_off = BackOff::default();
@@ -59,10 +61,11 @@ async fn propose_batches<A: App>(
         if let Some(refusal) = running.refusal_of_puts() {
             writes.refuse_puts(&refusal);
         }
-        let Some(Outgoing { sequence, body, commands, time_needed, settled }) = writes.begin(Instant::now()) else {
+        let horizon = (running.health.versions.protocol() >= 2).then(|| horizon.lock().index());
+        let outgoing = writes.begin(Instant::now(), horizon);
+        let Some(Outgoing { sequence, body, commands, time_needed, settled }) = outgoing else {
             continue;
         };
-        let body = batch::with_horizon(body, (running.health.versions.protocol() >= 2).then_some(LogIndex::ZERO));
         has_many_callers = 1 < commands;
         tokio::select! {
             biased;
@@ -80,13 +83,14 @@ async fn propose_batches<A: App>(
     }
 }
 
-/// Measures this member's backlog, and tells the other members while it is busy.
-async fn report_backlog<A: App>(running: Arc<Running<A>>, writes: Arc<Writes<A::Reply>>) {
+/// Measures this member's backlog, and tells the other members while it is busy. Also advances the horizon.
+async fn report_backlog<A: App>(running: Arc<Running<A>>, writes: Arc<Writes<A::Reply>>, horizon: Arc<Mutex<Horizon>>) {
     let (own, status) = (running.driver.node(), running.driver.watch_status());
     loop {
         let membership = running.membership();
         let committed = status.borrow().commit_index();
         let progress = Progress { committed, applied: running.driver.applied_index(), membership: &membership };
+        horizon.lock().advance(progress.applied);
         if let Some(report) = writes.sample(progress).filter(|_| membership.voters.contains_key(&own)) {
             for (node, _) in membership.members().filter(|(node, _)| *node != own) {
                 Message::Backlog(report).send(node, running.transport.as_ref());

@@ -43,6 +43,7 @@ impl From<RequestError> for HttpError {
         let status = match error {
             RequestError::Conflict => StatusCode::UNPROCESSABLE_ENTITY,
             RequestError::Expired | RequestError::ReplyDropped => StatusCode::GONE,
+            RequestError::Overloaded => StatusCode::SERVICE_UNAVAILABLE,
             _ => StatusCode::BAD_REQUEST,
         };
         Self::new(status, error)

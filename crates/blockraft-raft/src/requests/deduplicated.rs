@@ -21,8 +21,9 @@ use crate::snapshot::{Snapshot, SnapshotReader, decode, encode, encode_readable,
 
 /// Wraps an [`App`], so that a [`Request`] that a client repeats takes effect once and gets the first reply.
 ///
-/// The last 100,000 ids and up to 32 MiB of their replies are part of the replicated state, so a retry may go to any
-/// member, also after a restart. An application with a [`Database`] must provide [`Database::request_table`].
+/// The group remembers an id **for at least a minute at any load**, or for six request timeouts if that is longer, and beyond that
+/// while it is among the last 100,000. The ids and up to 32 MiB of their replies are part of the replicated state, so a retry may
+/// go to any member, also after a restart. An application with a [`Database`] must provide [`Database::request_table`].
 ///
 /// The wrapper changes the encoding of commands. To add it to an existing group, bootstrap a new group from a backup.
 #[doc(alias = "Session", alias = "IdempotencyKey", alias = "ExactlyOnce")]
@@ -59,8 +60,8 @@ impl<A: App<Reply: Serialize + DeserializeOwned>> Deduplicated<A> {
     }
 
     fn remember(&mut self, key: Key, reply: &A::Reply) {
-        let (record, has_database) = (Record::new(key, encode(reply).ok()), self.app.database().is_some());
-        self.history.push(record, |number| self.unsaved.extend(has_database.then_some(number)));
+        let has_database = self.app.database().is_some();
+        self.history.push(key, encode(reply).ok(), |number| self.unsaved.extend(has_database.then_some(number)));
     }
 
     /// Applies requests up to the first one whose outcome may depend on those before it.
@@ -92,12 +93,15 @@ impl<A: App<Reply: Serialize + DeserializeOwned>> Deduplicated<A> {
 
     fn with_history(&self, inner: Snapshot) -> Snapshot {
         let (first, records) = (self.history.first, self.history.records.clone());
+        let format = format_of(&self.history);
         let is_of_block_list = inner.is_of_block_list;
         let mut snapshot = Snapshot::of_bytes(move |out| {
             out.write_all(MAGIC)?;
             note_bytes(MAGIC.len());
-            write_item(out, &(VERSION, first, records.len()))?;
-            records.into_iter().try_for_each(|record| write_item(out, record.as_ref()))?;
+            write_item(out, &(format, first, records.len()))?;
+            for record in records {
+                if format == TIMED { write_item(out, &record.timed()) } else { write_item(out, record.as_ref()) }?;
+            }
             inner.write_to(out)
         });
         // That list has a request table.
@@ -170,9 +174,13 @@ impl<A: App<Reply: Serialize + DeserializeOwned>> App for Deduplicated<A> {
         self.history = History::default();
         if start == MAGIC {
             start.clear();
-            let (VERSION, first, count) = snapshot.own_item::<(u8, u64, usize)>()? else { return Err(newer()) };
+            let (format, first, count) = snapshot.own_item::<(u8, u64, usize)>()?;
+            let is_timed = is_timed(format)?;
             self.history = History::starting_at(first);
-            (0..count).try_for_each(|_| snapshot.own_item().map(|record| self.history.push(record, drop)))?;
+            for _ in 0..count {
+                let record = if is_timed { Record::of_timed(snapshot.own_item()?) } else { snapshot.own_item()? };
+                self.history.append(record);
+            }
         }
         let mut rest = BufReader::new(start.as_slice().chain(snapshot));
         self.app.restore(SnapshotReader::new(&mut rest))?;
@@ -209,7 +217,8 @@ impl<A: App> Database for Deduplicated<A> {
     fn position(&mut self) -> io::Result<Option<Vec<u8>>> {
         let (mut rows, stored) = (table(&mut self.app)?.load()?, database(&mut self.app)?.position()?);
         let header = stored.as_deref().and_then(|bytes| bytes.strip_prefix(MAGIC)).map(decode).transpose()?;
-        let (VERSION, first, next, position) = header.unwrap_or((VERSION, 0, 0, stored)) else { return Err(newer()) };
+        let (format, first, next, position) = header.unwrap_or((UNTIMED, 0, 0, stored));
+        let is_timed = is_timed(format)?;
         rows.sort_unstable_by_key(|(key, _)| *key);
         if !rows.iter().map(|(key, _)| *key).eq(first..next) {
             return Err(io::Error::other(
@@ -218,16 +227,19 @@ impl<A: App> Database for Deduplicated<A> {
             ));
         }
         self.history = History::starting_at(first);
-        rows.into_iter().try_for_each(|(_, bytes)| decode(&bytes).map(|record| self.history.push(record, drop)))?;
+        for (_, row) in rows {
+            self.history.append(Record::of_row(&row, is_timed)?);
+        }
         Ok(position)
     }
 
     fn commit(&mut self, position: &[u8]) -> io::Result<()> {
         let table = table(&mut self.app)?;
         for key in core::mem::take(&mut self.unsaved) {
-            table.store(key, self.history.get(key).map(encode).transpose()?.as_deref())?;
+            table.store(key, self.history.get(key).map(Record::to_row).transpose()?.as_deref())?;
         }
-        let position = encode(&(MAGIC, VERSION, self.history.first, self.history.next(), Some(position)))?;
+        let format = format_of(&self.history);
+        let position = encode(&(MAGIC, format, self.history.first, self.history.next(), Some(position)))?;
         database(&mut self.app)?.commit(&position)
     }
 
@@ -267,11 +279,22 @@ fn table(app: &mut impl App) -> io::Result<&mut dyn RequestTable> {
     database(app)?.request_table().ok_or_else(missing)
 }
 
-fn newer() -> io::Error {
-    io::Error::other("a newer release stored the request ids: upgrade this member")
+fn format_of(history: &History) -> u8 {
+    if history.is_timed() { TIMED } else { UNTIMED }
+}
+
+fn is_timed(format: u8) -> io::Result<bool> {
+    match format {
+        UNTIMED | TIMED => Ok(format == TIMED),
+        _ => Err(io::Error::other("a newer release stored the request ids: upgrade this member")),
+    }
 }
 
 /// Distinguishes the wrapper's snapshots and positions from those of the unwrapped application. It is framed as an
 /// item, so that `compare_replicas` still finds the application's items and ignores their order.
 const MAGIC: &[u8; 16] = b"\x0c\0\0\0\xffblkraft-ids";
-const VERSION: u8 = 1;
+
+/// The format of release 0.7.0, which is written until the first request of protocol 2.
+const UNTIMED: u8 = 1;
+/// Each record is followed by a log index.
+const TIMED: u8 = 2;

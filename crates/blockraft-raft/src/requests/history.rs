@@ -1,18 +1,24 @@
 //! The remembered requests, and the rules for forgetting them.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::io;
 use std::sync::Arc;
 
+use blockraft_types::LogIndex;
 use serde::{Deserialize, Serialize};
 
 use crate::requests::request::{ID_BYTES_MAX, Key, RequestError};
+use crate::requests::stamp::Stamp;
+use crate::snapshot::{decode, encode};
 
 /// The latest executed requests, numbered consecutively in log order.
 ///
-/// Ids are evicted by count alone. Whether a command is executed thus never depends on the size of a reply, which may
-/// differ between two releases of an application.
+/// The last `MIN` ids are always kept. Under protocol 1, older ones are evicted at once, as in release 0.7.0. From the first request
+/// of protocol 2 on, the history is *timed*: an id also stays until a horizon has passed it, and at `MAX` ids new ones are refused.
+///
+/// Whether a command is executed never depends on the size of a reply, which may differ between two releases of an application.
 #[derive(Default)]
-pub(super) struct History {
+pub(super) struct History<const MIN: usize = RECORDS_MIN, const MAX: usize = RECORDS_MAX> {
     /// The number of the oldest record.
     pub(super) first: u64,
     pub(super) records: VecDeque<Arc<Record>>,
@@ -27,15 +33,22 @@ pub(super) struct Record {
     id: Box<[u8]>,
     fingerprint: u64,
     pub(super) reply: Option<Box<[u8]>>,
+    /// The log entry from which the record's age counts; zero unless the history is timed. Format 2 stores it after the record.
+    #[serde(skip)]
+    pub(super) index: LogIndex,
 }
 
-impl History {
+impl<const MIN: usize, const MAX: usize> History<MIN, MAX> {
     pub(super) fn starting_at(first: u64) -> Self {
         Self { first, ..Self::default() }
     }
 
     pub(super) fn next(&self) -> u64 {
         self.first.saturating_add(self.records.len() as u64)
+    }
+
+    pub(super) fn is_timed(&self) -> bool {
+        self.newest_index() != LogIndex::ZERO
     }
 
     pub(super) fn get(&self, number: u64) -> Option<&Record> {
@@ -52,29 +65,42 @@ impl History {
             (Some(record), _) if record.fingerprint != key.fingerprint => Err(RequestError::Conflict),
             (None, Some(mark)) if self.next() < mark => Err(RequestError::InvalidMark),
             (None, Some(mark)) if mark < self.first => Err(RequestError::Expired),
+            (None, _) if key.stamp.is_some_and(|stamp| self.is_full(stamp)) => Err(RequestError::Overloaded),
             (record, _) => Ok(record),
         }
     }
 
-    /// Whether the command should be executed now, and also after `pushes` records with other ids.
+    /// Whether the command should be executed now, and surely also after `pushes` records with other ids.
     pub(super) fn stays_new(&self, key: &Key, pushes: usize) -> bool {
-        let evictions = (self.records.len() + pushes).saturating_sub(RECORDS_MAX) as u64;
-        matches!(self.find(key), Ok(None)) && key.mark.is_none_or(|mark| self.first + evictions <= mark)
+        let length = self.records.len() + pushes;
+        let evictions = length.saturating_sub(MIN).min(pushes * EVICTIONS_MAX) as u64;
+        let has_room = pushes == 0 || length < MAX;
+        has_room && matches!(self.find(key), Ok(None)) && key.mark.is_none_or(|mark| self.first + evictions <= mark)
     }
 
-    /// Appends a record, and reports the number of each record that this adds, changes or evicts.
-    pub(super) fn push(&mut self, record: Record, mut changed: impl FnMut(u64)) {
+    /// Records an executed request, and reports the number of each record that this adds, changes or evicts.
+    pub(super) fn push(&mut self, key: Key, reply: Option<Vec<u8>>, mut changed: impl FnMut(u64)) {
+        let newest = self.newest_index();
+        let stamp = key.stamp.filter(|stamp| stamp.horizon.is_some() || self.is_timed());
+        let index = stamp.map_or(newest, |stamp| stamp.index);
+        // Records of protocol 1, or from the log of another group, have no known age. It counts from now.
+        if stamp.is_some() && (!self.is_timed() || index < newest) {
+            self.records.iter_mut().for_each(|record| Arc::make_mut(record).index = index);
+            (self.first..self.next()).for_each(&mut changed);
+        }
         changed(self.next());
-        self.numbers.insert(record.id.clone(), self.next());
-        self.reply_bytes += record.reply_bytes();
-        self.records.push_back(Arc::new(record));
-        if RECORDS_MAX < self.records.len()
-            && let Some(oldest) = self.records.pop_front()
-        {
+        let reply = reply.filter(|bytes| bytes.len() <= REPLY_BYTES_MAX).map(Into::into);
+        self.append(Record { id: key.id, fingerprint: key.fingerprint, reply, index });
+        for _ in 0..EVICTIONS_MAX {
+            // Requests that a wrapper builds itself bring no horizon, so `MAX` must limit them.
+            let is_due = self.is_oldest_past(stamp) || stamp.is_none() && self.records.len() > MAX;
+            let may_evict = is_due && self.records.len() > MIN;
+            let Some(oldest) = self.records.pop_front_if(|_| may_evict) else { break };
             changed(self.first);
             self.numbers.remove(&oldest.id);
             self.reply_bytes -= oldest.reply_bytes();
-            (self.first, self.without_reply) = (self.first + 1, self.without_reply.saturating_sub(1));
+            self.first = self.first.saturating_add(1);
+            self.without_reply = self.without_reply.saturating_sub(1);
         }
         while ALL_REPLIES_BYTES_MAX < self.reply_bytes
             && let Some(record) = self.records.get_mut(self.without_reply)
@@ -86,11 +112,47 @@ impl History {
             self.without_reply += 1;
         }
     }
+
+    /// Appends a record as it is, and evicts nothing.
+    pub(super) fn append(&mut self, record: Record) {
+        self.numbers.insert(record.id.clone(), self.next());
+        self.reply_bytes += record.reply_bytes();
+        self.records.push_back(Arc::new(record));
+    }
+
+    fn newest_index(&self) -> LogIndex {
+        self.records.back().map_or(LogIndex::ZERO, |record| record.index)
+    }
+
+    /// Whether the oldest record is old enough to be evicted, as all are unless the history is timed.
+    fn is_oldest_past(&self, stamp: Option<Stamp>) -> bool {
+        let horizon = stamp.and_then(|stamp| stamp.horizon).unwrap_or(LogIndex::ZERO);
+        self.records.front().is_some_and(|oldest| oldest.index <= horizon)
+    }
+
+    /// No horizon would pass the indexes of another group's log, so the request that replaces them is admitted.
+    fn is_full(&self, stamp: Stamp) -> bool {
+        self.records.len() >= MAX && !self.is_oldest_past(Some(stamp)) && stamp.index >= self.newest_index()
+    }
 }
 
 impl Record {
-    pub(super) fn new(Key { id, fingerprint, .. }: Key, reply: Option<Vec<u8>>) -> Self {
-        Self { id, fingerprint, reply: reply.filter(|bytes| bytes.len() <= REPLY_BYTES_MAX).map(Into::into) }
+    /// The record in format 2.
+    pub(super) fn timed(&self) -> (Self, LogIndex) {
+        (self.clone(), self.index)
+    }
+
+    pub(super) fn of_timed((record, index): (Self, LogIndex)) -> Self {
+        Self { index, ..record }
+    }
+
+    /// The row of a request table.
+    pub(super) fn to_row(&self) -> io::Result<Vec<u8>> {
+        if self.index == LogIndex::ZERO { encode(self) } else { encode(&(self, self.index)) }
+    }
+
+    pub(super) fn of_row(row: &[u8], is_timed: bool) -> io::Result<Self> {
+        if is_timed { decode(row).map(Self::of_timed) } else { decode(row) }
     }
 
     /// The id and the command's fingerprint, which all members store alike.
@@ -104,6 +166,12 @@ impl Record {
 }
 
 // These limits are part of the log's format: members with different values would diverge.
-const RECORDS_MAX: usize = 100_000;
+const RECORDS_MIN: usize = 100_000;
+const RECORDS_MAX: usize = 3_000_000;
+/// For each new record. So the history shrinks after a burst, and no commit has many more deletes than requests.
+const EVICTIONS_MAX: usize = 4;
 const REPLY_BYTES_MAX: usize = 1 << 20;
 const ALL_REPLIES_BYTES_MAX: usize = 32 << 20;
+
+#[cfg(test)]
+pub(crate) mod tests;

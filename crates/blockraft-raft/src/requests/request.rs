@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
+use crate::requests::stamp::Stamp;
 use crate::snapshot::encode;
 
 /// A command for a [`Deduplicated`](crate::Deduplicated) application.
@@ -16,10 +17,11 @@ pub struct Request<C> {
 }
 
 impl<C: Serialize> Request<C> {
-    /// A request that takes effect once while its id is among the last 100,000.
+    /// A request that takes effect once, if its retries come while [its id is remembered](crate::Deduplicated): for a minute
+    /// at least.
     ///
-    /// `id` has 1 to 128 bytes and is unique across all clients, such as a UUID. A forgotten id counts as new. Use
-    /// [`since`](Self::since) to get an error instead.
+    /// `id` has 1 to 128 bytes and is unique across all clients, such as a UUID. For clients that may retry much later,
+    /// use [`since`](Self::since).
     #[must_use]
     pub fn new(id: impl AsRef<[u8]>, command: C) -> Self {
         Self::with_id(None, id.as_ref(), command)
@@ -37,7 +39,7 @@ impl<C: Serialize> Request<C> {
     fn with_id(mark: Option<u64>, id: &[u8], command: C) -> Self {
         // `append_entry` reports a command that has no encoding.
         let fingerprint = xxh3_64(&encode(&command).unwrap_or_default());
-        Self { format: Format, key: Some(Key { id: id.into(), fingerprint, mark }), command }
+        Self { format: Format, key: Some(Key { id: id.into(), fingerprint, mark, stamp: None }), command }
     }
 
     /// Compares attempts by `content`, such as an HTTP request's path and body, instead of by the encoded command.
@@ -79,6 +81,9 @@ pub enum RequestError {
     /// An earlier attempt took effect, but its reply was evicted, was too large or can't be decoded.
     #[error("the request already took effect, but its reply is no longer available: read the current state")]
     ReplyDropped,
+    /// The group remembers as many ids as it can, and none is old enough to be forgotten. The id isn't among them.
+    #[error("the group has too many recent request ids: repeat the request later")]
+    Overloaded,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -87,6 +92,9 @@ pub(super) struct Key {
     /// Computed by the sender, because members could encode a decoded hash map in different orders.
     pub(super) fingerprint: u64,
     pub(super) mark: Option<u64>,
+    /// `None` unless the request was decoded from the log.
+    #[serde(skip, default = "Stamp::current")]
+    pub(super) stamp: Option<Stamp>,
 }
 
 /// A prefix that keeps a bare command in an older log from being misread as a request.

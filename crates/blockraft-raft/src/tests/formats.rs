@@ -11,7 +11,7 @@ use crate::admission::backlog::BacklogReport;
 use crate::admission::cost::Cost;
 use crate::app::App;
 use crate::applied::Applied;
-use crate::batch::{self, BatchId};
+use crate::batch::{self, BatchId, Header};
 use crate::digest::{Digest, Progress};
 use crate::error::ErrorKind;
 use crate::external::report::StoreCondition;
@@ -64,7 +64,7 @@ fn all_formats_have_their_golden_bytes() {
         ("identity", files.read("identity").unwrap().into()),
         ("snapshot", files.read("snapshot").unwrap().into()),
         ("record", applied.to_record().unwrap().into()),
-        ("batch", batch::encode(BATCH, COMMANDS.into_iter())),
+        ("batch", batch::encode(Header { id: BATCH, horizon: None }, COMMANDS.into_iter())),
         ("inquiry", Message::Inquiry { round: 9 }.encode()),
         ("empty", answer(Answer::Empty { listed: vec![node] })),
         ("member", answer(Answer::Member { genesis: genesis.encode() })),
@@ -141,7 +141,7 @@ fn a_backup_whose_term_would_overflow_is_an_error() {
 #[test]
 fn a_cut_or_newer_batch_is_an_error() {
     let count = |body: &[u8]| Some(batch::decode(body).ok()?.1.collect::<io::Result<Vec<_>>>().ok()?.len());
-    let mut body = batch::encode(BATCH, COMMANDS.into_iter()).to_vec();
+    let mut body = batch::encode(Header { id: BATCH, horizon: None }, COMMANDS.into_iter()).to_vec();
     assert_eq!((0..=body.len()).filter_map(|end| count(&body[..end])).collect::<Vec<_>>(), [0, 1, 2]);
     body[0] = 3;
     assert_eq!(count(&body), None);

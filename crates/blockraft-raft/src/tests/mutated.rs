@@ -40,7 +40,8 @@ fn mutated_batches_round_trip() {
         let (id, commands) = batch::decode(body).ok()?;
         Some((id, commands.collect::<io::Result<_>>().ok()?))
     }
-    check_parser(&["batch", "marker"].map(golden), |body| {
+    let format_2 = b"\x02\x02\xac\x02\x03\x90\x03\x02\0\0\0ab".to_vec();
+    check_parser(&[golden("batch"), golden("marker"), format_2], |body| {
         let Some((id, commands)) = read(body) else { return false };
         assert_eq!(read(&batch::encode(id, commands.iter().copied())), Some((id, commands)));
         true

@@ -5,7 +5,7 @@ use std::io;
 use std::sync::Arc;
 
 use blockraft_transport::Network;
-use blockraft_types::NodeId;
+use blockraft_types::{LogIndex, NodeId};
 use parking_lot::Mutex;
 
 use crate::app::{App, Database, RequestTable};
@@ -14,6 +14,7 @@ use crate::error::ErrorKind;
 use crate::node::RaftNode;
 use crate::requests::deduplicated::Deduplicated;
 use crate::requests::request::{Request, RequestError};
+use crate::requests::stamp::Stamp;
 use crate::snapshot::{Snapshot, SnapshotReader, decode, encode};
 use crate::storage::memory::MemoryStorage;
 use crate::tests::group::{assert_error, soon};
@@ -162,6 +163,36 @@ fn requests_snapshots_and_rows_keep_their_bytes() {
 }
 
 #[test]
+pub(super) fn the_first_request_of_protocol_2_brings_snapshots_and_rows_into_format_2() {
+    let disk = Disk::default();
+    let mut app = open(&disk).unwrap();
+    let hex = |bytes: &Vec<u8>| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
+    let mut stored = |id: &str, index, horizon| {
+        let request = encode(&Request::new(id, 1_usize)).unwrap();
+        app.apply(Stamp { index: LogIndex(index), horizon }.during(|| decode(&request)).unwrap()).unwrap();
+        app.commit(b"p").unwrap();
+        let Rows { position, requests, .. } = disk.lock().clone();
+        [&requests[&0], &position.unwrap(), &bytes(&app)].map(hex)
+    };
+    let format_1 = [
+        "026964eb9d9bdcaebabe97e1010103010178",
+        "0c000000ff626c6b726166742d696473010001010170",
+        "0c000000ff626c6b726166742d6964730300000001000112000000026964eb9d9bdcaebabe97e10101030101780100000001",
+    ];
+    assert_eq!(stored("id", 5, None), format_1);
+    let format_2 = [
+        "026964eb9d9bdcaebabe97e101010301017807",
+        "0c000000ff626c6b726166742d696473020002010170",
+        "0c000000ff626c6b726166742d6964730300000002000213000000026964eb9d9bdcaebabe97e101010301017807\
+         13000000026965eb9d9bdcaebabe97e1010103020178070100000002",
+    ];
+    assert_eq!(stored("ie", 7, Some(LogIndex(3))), format_2);
+    for app in [restored(in_memory(), &bytes(&app)).unwrap(), open(&disk).unwrap()] {
+        assert_eq!(hex(&bytes(&app)), format_2[2]);
+    }
+}
+
+#[test]
 fn truncated_overlong_and_newer_snapshots_are_refused() {
     let mut app = in_memory();
     app.apply(request(1, 1)).unwrap();
@@ -169,7 +200,7 @@ fn truncated_overlong_and_newer_snapshots_are_refused() {
     assert!((16..snapshot.len()).all(|end| restored(in_memory(), &snapshot[..end]).is_err()));
     snapshot.push(0);
     assert!(restored(in_memory(), &snapshot).unwrap_err().to_string().contains("must read all"));
-    snapshot[20] += 1;
+    snapshot[20] = 3;
     assert!(restored(in_memory(), &snapshot).unwrap_err().to_string().contains("a newer release"));
 }
 

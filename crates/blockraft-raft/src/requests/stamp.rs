@@ -1,0 +1,35 @@
+//! The place of a request in the log, from which members agree on the age of its id.
+//!
+//! A request takes its stamp while the member decodes it, and then carries it. So the stamp passes through any wrapper of
+//! `Deduplicated`, however that groups its commands, and on whichever thread it applies them.
+
+use core::cell::Cell;
+
+use blockraft_types::LogIndex;
+
+/// What the log entry of a request says about time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Stamp {
+    pub(crate) index: LogIndex,
+    /// The entries up to this one are older than the retention time. `None` in an entry of protocol 1.
+    pub(crate) horizon: Option<LogIndex>,
+}
+
+impl Stamp {
+    /// Gives this stamp to the requests that `decode` decodes.
+    pub(crate) fn during<T>(self, decode: impl FnOnce() -> T) -> T {
+        CURRENT.set(Some(self));
+        let decoded = decode();
+        CURRENT.set(None);
+        decoded
+    }
+
+    /// `None` unless a member is decoding a committed command on this thread.
+    pub(super) fn current() -> Option<Self> {
+        CURRENT.get()
+    }
+}
+
+thread_local! {
+    static CURRENT: Cell<Option<Stamp>> = const { Cell::new(None) };
+}
