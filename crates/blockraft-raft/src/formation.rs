@@ -3,6 +3,8 @@
 //! The member with the lowest listed id bootstraps the group after two identical polls in which all listed members were empty.
 //! Any other member starts only when the initial configuration, or a committed one, contains its incarnation. A wiped member
 //! therefore never votes. `add_member` admits only a node that is polling, so it can't add a member of another group.
+//!
+//! The answers carry the versions and the command types of their senders, so a member knows those of its group before it starts.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,23 +16,26 @@ use blockraft_types::{Incarnation, Membership, NodeId};
 use tokio::time::{Instant, timeout_at};
 use tracing::{info, warn};
 
+use crate::announcement::Announcement;
 use crate::error::{Error, ErrorKind, cause_in_parentheses};
 use crate::message::{Answer, Message};
 use crate::schema::Schema;
+use crate::versions::Version;
 
 pub(crate) struct Formation<'a> {
     pub(crate) own: Peer,
-    pub(crate) app_version: u32,
+    pub(crate) version: Version,
     pub(crate) schema: &'a Schema,
     pub(crate) listed: &'a BTreeMap<NodeId, PeerAddress>,
     pub(crate) transport: &'a dyn Transport,
 }
 
-type Round = BTreeMap<NodeId, (Incarnation, Answer)>;
+type Round = BTreeMap<NodeId, (Incarnation, Answer, Option<Announcement>)>;
 
 impl Formation<'_> {
-    /// Waits until this member founds a group or is named by one. Returns the group's first configuration.
-    pub(crate) async fn genesis(&self, delay: Duration) -> Result<Membership, Error> {
+    /// Waits until this member founds a group or is named by one. Returns the group's first configuration, and
+    /// its versions.
+    pub(crate) async fn genesis(&self, delay: Duration) -> Result<(Membership, Version), Error> {
         if !delay.is_zero() {
             info!(?delay, "waiting_for_former_peers_before_founding_a_group");
         }
@@ -47,16 +52,16 @@ impl Formation<'_> {
             let obstacles = match founding.decide(&found) {
                 Verdict::Found(voters) => {
                     let addresses = self.listed.iter().map(|(node, address)| (*node, address.to_string())).collect();
-                    return Ok(Membership { voters, addresses, ..Membership::default() });
+                    return Ok((Membership { voters, addresses, ..Membership::default() }, self.of_founders(&round)));
                 }
                 Verdict::Join(node) if self.schema.awaits_types(node) => {
                     format!("the types of member {node} haven't arrived")
                 }
                 Verdict::Join(node) => {
-                    if let Some((_, Answer::Member { genesis })) = round.get(&node)
+                    if let Some((_, Answer::Member { genesis }, announced)) = round.get(&node)
                         && let Ok(genesis) = Membership::decode(genesis)
                     {
-                        return Ok(genesis);
+                        return Ok((genesis, self.of_group(node, announced.as_ref())?));
                     }
                     format!("the answer of member {node} can't be read")
                 }
@@ -68,6 +73,23 @@ impl Formation<'_> {
                 reminder = Instant::now() + REMINDER_INTERVAL;
             }
         }
+    }
+
+    /// Notes the command types of the listed members, and returns the versions that all of them run.
+    fn of_founders(&self, round: &Round) -> Version {
+        let founders = round.iter().filter(|(node, _)| self.listed.contains_key(node));
+        let announcements = founders.map(|(_, (.., announced))| announced.as_ref());
+        self.schema.members.presume(announcements.clone().flatten().flat_map(|announced| announced.commands.clone()));
+        let versions = announcements.map(|announced| announced.map_or(Version::FIRST, |announced| announced.own));
+        versions.fold(self.version, Version::lowest)
+    }
+
+    /// Notes the command types in the group of `member`, and returns the group's versions.
+    fn of_group(&self, member: NodeId, announced: Option<&Announcement>) -> Result<Version, Error> {
+        self.schema.members.presume_as(member);
+        let Some(Announcement { group, commands, .. }) = announced else { return Ok(Version::FIRST) };
+        self.schema.members.presume(commands.iter().cloned());
+        self.version.require(*group).map(|()| *group)
     }
 
     /// Asks all connected peers, and answers their questions meanwhile.
@@ -86,10 +108,13 @@ impl Formation<'_> {
                 continue;
             };
             let Incoming::Message { from, frame } = incoming.ok_or_else(closed)? else { continue };
-            match Message::decode(frame) {
+            let (message, announced) = Message::decode_announced(frame).unzip();
+            let announced = announced.flatten().filter(|_| self.version.announces());
+            match message {
                 Some(Message::Inquiry { round }) => {
                     let answer = Answer::Empty { listed: self.listed.keys().copied().collect() };
-                    Message::Answer { round, answer }.send(from.node, self.transport);
+                    let announcement = Announcement { commands: self.schema.command_shapes(), ..self.announcement() };
+                    Message::Answer { round, answer }.send_with(&announcement, from.node, self.transport);
                 }
                 Some(Message::Types(types)) => self.schema.check_peer(&types, from.node)?,
                 Some(Message::Answer { answer: Answer::IdUsed { next }, .. }) => {
@@ -100,9 +125,9 @@ impl Formation<'_> {
                     awaited.remove(&from.node);
                     // A member's types are a message of their own, which may be lost.
                     if matches!(answer, Answer::Member { .. }) && !self.schema.awaits_types(from.node) {
-                        return Ok([(from.node, (from.incarnation, answer))].into());
+                        return Ok([(from.node, (from.incarnation, answer, announced))].into());
                     }
-                    answers.insert(from.node, (from.incarnation, answer));
+                    answers.insert(from.node, (from.incarnation, answer, announced));
                 }
                 _ => {}
             }
@@ -110,13 +135,17 @@ impl Formation<'_> {
     }
 
     fn ask(&self, node: NodeId, round: u64) {
-        if self.app_version != 0 {
-            Message::Waiting { app_version: self.app_version }.send(node, self.transport);
+        if self.version.app != 0 {
+            Message::Waiting { app_version: self.version.app }.send_with(&self.announcement(), node, self.transport);
         }
-        Message::Inquiry { round }.send(node, self.transport);
+        Message::Inquiry { round }.send_with(&self.announcement(), node, self.transport);
     }
 
-    fn found(&self, (incarnation, answer): &(Incarnation, Answer)) -> Option<Found> {
+    const fn announcement(&self) -> Announcement {
+        Announcement::new(self.version, Version::FIRST)
+    }
+
+    fn found(&self, (incarnation, answer, _): &(Incarnation, Answer, Option<Announcement>)) -> Option<Found> {
         match answer {
             Answer::Empty { listed } => listed.iter().eq(self.listed.keys()).then_some(Found::Empty(*incarnation)),
             Answer::Member { .. } => Some(Found::Running { names_us: true }),

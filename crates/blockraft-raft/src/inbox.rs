@@ -9,17 +9,19 @@ use blockraft_transport::{Incoming, Peer};
 use blockraft_types::{Membership, NodeId};
 use tokio::sync::watch;
 
+use crate::announcement::Announcement;
 use crate::app::App;
 use crate::external::peers::Responses;
 use crate::external::responder::Responder;
 use crate::formation::answer_of_member;
-use crate::message::{Fetch, Message};
+use crate::message::{Fetch, Message, Status};
 use crate::proposer::propose_forwarded;
 use crate::running::Running;
 use crate::schema::Schema;
 use crate::storage::files::Files;
 use crate::tasks::Tasks;
 use crate::transfer::export::Export;
+use crate::versions::Version;
 use crate::writes::Writes;
 
 pub(crate) struct Inbox<A: App> {
@@ -58,8 +60,12 @@ impl<A: App> Inbox<A> {
                     });
                 }
                 Some(Work::Other { from, frame }) => {
-                    if let Some(message) = Message::decode(frame) {
-                        self.take(from, message);
+                    if let Some((message, announced)) = Message::decode_announced(frame) {
+                        self.take(
+                            from,
+                            message,
+                            announced.filter(|_| self.running.health.versions.own.announces()).as_ref(),
+                        );
                     }
                 }
                 None => {}
@@ -69,15 +75,19 @@ impl<A: App> Inbox<A> {
         }
     }
 
-    fn take(&mut self, from: Peer, message: Message) {
+    fn take(&mut self, from: Peer, message: Message, announced: Option<&Announcement>) {
+        let protocol = Announcement::protocol_of(announced);
         match message {
-            Message::Inquiry { round } => self.answer(from, round),
-            Message::Waiting { app_version } => drop(self.running.newcomers.send((from, app_version))),
+            Message::Inquiry { round } => self.answer(from, round, protocol),
+            Message::Waiting { app_version } => self.note_newcomer(from, Version { app: app_version, protocol }),
+            // The snapshot would take a downgraded member past the entries that it can't read.
+            Message::Fetch(_) | Message::FetchList(_) if self.running.health.versions.has_passed(protocol) => {}
             Message::Fetch(fetch) => self.export(from.node, fetch, false),
             Message::FetchList(fetch) => self.export(from.node, fetch, true),
             Message::SnapshotTypes(types) => self.schema.receive(types),
             _ if !self.running.is_member(from) => {}
-            Message::Status(status) => self.running.take_status(from, status),
+            Message::Status(status) => self.take_status(from, status, announced),
+            Message::Types(types) => self.schema.take_member_types(from, types),
             Message::Backlog(report) => self.writes.take_report(from.node, report),
             Message::Store(condition) => self.running.take_store_condition(from, condition),
             Message::AskBlocks { token } => self.running.answer_block_question(from, token),
@@ -102,15 +112,28 @@ impl<A: App> Inbox<A> {
             Message::SetVotersResponse { token, refusal } => {
                 self.running.requests.take_voters_response(from.node, token, refusal);
             }
-            Message::Answer { .. } | Message::Chunk { .. } | Message::Compare { .. } | Message::Types(_) => {}
+            Message::Answer { .. } | Message::Chunk { .. } | Message::Compare { .. } => {}
         }
     }
 
-    fn answer(&self, asker: Peer, round: u64) {
+    fn take_status(&self, from: Peer, status: Status, announced: Option<&Announcement>) {
+        self.running.take_status(from, status, announced);
+        if !self.schema.members.has_heard(from) {
+            let inquiry = Message::Inquiry { round: 0 };
+            inquiry.send_with(&self.running.announcement(), from.node, self.running.transport.as_ref());
+        }
+    }
+
+    fn answer(&self, asker: Peer, round: u64, protocol: u32) {
         let answer = answer_of_member(asker, &self.genesis, &self.running.driver.memberships().borrow());
         Message::Types(self.schema.types()).send(asker.node, self.running.transport.as_ref());
-        Message::Answer { round, answer }.send(asker.node, self.running.transport.as_ref());
-        let _nobody_is_adding = self.running.newcomers.send((asker, 0));
+        let announcement = Announcement { commands: self.schema.command_shapes(), ..self.running.announcement() };
+        Message::Answer { round, answer }.send_with(&announcement, asker.node, self.running.transport.as_ref());
+        self.note_newcomer(asker, Version { app: 0, protocol });
+    }
+
+    fn note_newcomer(&self, newcomer: Peer, version: Version) {
+        let _nobody_is_adding = self.running.newcomers.send((newcomer, version));
     }
 
     fn compare(&self, asker: NodeId, token: u64) {

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use tracing::debug;
 
 use crate::admission::backlog::BacklogReport;
+use crate::announcement::Announcement;
 use crate::digest::Progress;
 use crate::external::report::{BlockReport, StoreCondition};
 use crate::schema::notes::SnapshotTypes;
@@ -17,7 +18,7 @@ use crate::schema::types::Types;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Message {
-    /// The question of a member without a group. A late answer has the number of another round.
+    /// The question of a member without a group, or for the types of a member. A late answer has the number of another round.
     Inquiry {
         round: u64,
     },
@@ -148,13 +149,27 @@ impl Message {
         frame::encode(Kind::Exchange, self, Vec::new()).map(Frame::into_contiguous).expect("every message is small")
     }
 
+    pub(crate) fn encode_with(&self, announcement: &Announcement) -> Bytes {
+        let frame = frame::encode(Kind::Exchange, self, vec![announcement.encode().into()]);
+        frame.map(Frame::into_contiguous).expect("every message is small")
+    }
+
     pub(crate) fn decode(frame: Bytes) -> Option<Self> {
+        Self::decode_announced(frame).map(|(message, _)| message)
+    }
+
+    pub(crate) fn decode_announced(frame: Bytes) -> Option<(Self, Option<Announcement>)> {
         let decoded = frame::decode(Kind::Exchange, frame).inspect_err(|error| debug!(%error, "ignored_frame"));
-        decoded.ok().map(|(message, _)| message)
+        decoded.ok().map(|(message, body)| (message, Announcement::decode(&body)))
     }
 
     /// Sends the message, or drops it: every question is repeated.
     pub(crate) fn send(&self, to: NodeId, transport: &dyn Transport) {
         let _repeated_if_lost = transport.send(to, self.encode());
+    }
+
+    /// As [`send`](Self::send). Inquiries, answers, fetches and statuses need an announcement.
+    pub(crate) fn send_with(&self, announcement: &Announcement, to: NodeId, transport: &dyn Transport) {
+        let _repeated_if_lost = transport.send(to, self.encode_with(announcement));
     }
 }

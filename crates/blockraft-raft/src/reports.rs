@@ -8,13 +8,16 @@ use blockraft_peers::Outages;
 use blockraft_transport::{Peer, Transport};
 use blockraft_types::{LogIndex, NodeId};
 use tokio::time::{Instant, timeout};
+use tracing::warn;
 
+use crate::announcement::Announcement;
 use crate::app::App;
 use crate::error::Error;
 use crate::external::peers::{Boxed, Group};
 use crate::health::{Contact, PeerHealth, Report};
 use crate::message::{Failure, Message, Status};
 use crate::running::Running;
+use crate::versions::Version;
 
 impl<A: App> Group for Running<A> {
     fn transport(&self) -> &dyn Transport {
@@ -118,15 +121,29 @@ impl<A: App> Running<A> {
         found.into_iter().map(|(at, failure)| (at, failure.clone())).collect()
     }
 
-    pub(crate) fn take_status(&self, process: Peer, status: Status) {
-        self.health.versions.hear(status.group_version);
-        let report = Some(Report { process, status, committed: self.committed() });
+    pub(crate) fn take_status(&self, process: Peer, status: Status, announced: Option<&Announcement>) {
+        let stated = Version { app: status.group_version, ..Version::FIRST };
+        self.health.versions.hear(announced.map_or(stated, |announced| announced.group));
+        let protocol = Announcement::protocol_of(announced);
+        if self.health.versions.has_passed(protocol) && announced.is_none() {
+            self.stop_downgraded(process.node);
+        }
+        let report = Some(Report { process, status, protocol, committed: self.committed() });
         let contact = Contact { heard: Some(Instant::now()), report };
         let earlier = self.health.table.lock().contacts.insert(process.node, contact);
         // A process drops the statuses that arrive while it starts.
         if earlier.and_then(|contact| contact.report).is_none_or(|report| report.process != process) {
             self.health.news.notify_one();
         }
+    }
+
+    /// Stops a process of release 0.7.0, which knows no protocol version, with a group version that no program has.
+    ///
+    /// A later process of that member reads the announcement instead.
+    fn stop_downgraded(&self, member: NodeId) {
+        warn!(peer = member.0, "stopped_downgraded_member");
+        let status = Status { group_version: u32::MAX, ..self.own_status() };
+        Message::Status(status).send_with(&self.announcement(), member, self.transport.as_ref());
     }
 
     pub(crate) fn committed(&self) -> LogIndex {
@@ -138,9 +155,11 @@ impl<A: App> Running<A> {
         loop {
             // Not only to members: a new member may not know the current membership yet.
             let status = Message::Status(self.own_status());
+            let announcement = self.announcement();
             let blocks = if self.store.is_some() { self.store_messages(None) } else { Vec::new() };
             for peer in self.transport.peers().into_iter().filter_map(|link| link.connected) {
-                blocks.iter().chain([&status]).for_each(|message| message.send(peer.node, self.transport.as_ref()));
+                blocks.iter().for_each(|message| message.send(peer.node, self.transport.as_ref()));
+                status.send_with(&announcement, peer.node, self.transport.as_ref());
             }
             outages.update(self.peers().iter().map(|peer| (peer.id, peer.connected)), self.transport.as_ref());
             let _news_or_due = timeout(STATUS_INTERVAL, self.health.news.notified()).await;
@@ -159,7 +178,7 @@ impl<A: App> Running<A> {
         table.block_answers.retain(|id, _| membership.incarnation(*id).is_some());
         table.failures.retain(|_, (at, _)| at.elapsed() < FAILURE_AGE_MAX);
         let failures = table.failures.values().map(|(_, failure)| failure.clone()).collect();
-        Status { applied, app_version: versions.own, group_version: versions.group(), failures }
+        Status { applied, app_version: versions.own.app, group_version: versions.group(), failures }
     }
 }
 

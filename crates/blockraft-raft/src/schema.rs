@@ -3,11 +3,14 @@
 //! Postcard encodes neither names nor types, so an edited type may still decode old bytes. Each member therefore records the
 //! [shapes](shape) of its command and of its stored replies in the file `types`, and compares them at each start. A new member
 //! compares them with those of its group. [`items`] does the same for snapshots. Whatever can't be compared is logged once.
+//! [`members`] keeps the command types of the peers.
 
 pub(crate) mod items;
+pub(crate) mod members;
 pub(crate) mod notes;
+mod reading;
 mod samples;
-mod shape;
+pub(crate) mod shape;
 #[cfg(test)]
 mod tests;
 mod trace;
@@ -18,6 +21,7 @@ use core::fmt::Display;
 use std::collections::BTreeSet;
 use std::io;
 
+use blockraft_transport::Peer;
 use blockraft_types::NodeId;
 use parking_lot::Mutex;
 use serde::Serialize;
@@ -26,7 +30,9 @@ use tracing::warn;
 
 use crate::app::App;
 use crate::error::{Error, ErrorKind};
+use crate::schema::members::{MEMBER_TYPES, MemberTypes, Record};
 use crate::schema::notes::Received;
+use crate::schema::shape::Shape;
 use crate::schema::types::{Change, StoredType, Types, unless_accepted};
 use crate::snapshot::Snapshot;
 use crate::storage::checked_file;
@@ -36,6 +42,7 @@ use crate::storage::files::{Files, if_found};
 pub(crate) struct Schema {
     /// Includes the removed variants of earlier programs.
     types: Mutex<Types>,
+    pub(crate) members: MemberTypes,
     accepted: Vec<String>,
     check: TypeCheck,
     received: Mutex<Received>,
@@ -61,6 +68,7 @@ impl Schema {
         };
         Self {
             types: Mutex::new(types),
+            members: MemberTypes::default(),
             accepted,
             check,
             received: Mutex::default(),
@@ -75,7 +83,9 @@ impl Schema {
 
     /// Compares the program with the one that last ran on this storage.
     pub(crate) fn check_stored(&self, files: &dyn Files) -> Result<(), Error> {
-        let Some(old) = load(files, TYPES) else {
+        let old = load::<Types>(files, TYPES);
+        self.members.resume(load(files, MEMBER_TYPES), old.as_ref().map(|old| old.command.shape.clone()));
+        let Some(old) = old else {
             self.log_unchecked("commands", files);
             return Ok(());
         };
@@ -85,7 +95,18 @@ impl Schema {
     /// Compares the program with that of a member of the group to join.
     pub(crate) fn check_peer(&self, types: &Types, peer: NodeId) -> Result<(), Error> {
         self.compared.lock().insert(peer);
+        self.members.note(peer, types.command.shape.clone());
         self.check(types, &format!("member {peer}"))
+    }
+
+    /// Takes the types of a member of this member's group.
+    pub(crate) fn take_member_types(&self, process: Peer, types: Types) {
+        self.members.hear(process, types.command.shape);
+    }
+
+    /// The command types that a member which joins or bootstraps a group with this one must expect in it.
+    pub(crate) fn command_shapes(&self) -> Vec<Shape> {
+        self.members.with_narrower(self.types().command.shape)
     }
 
     /// Whether the types of `peer` have yet to arrive, before this member may join its group.
@@ -126,10 +147,18 @@ impl Schema {
     /// Records the types, once all checks have passed. A full disk must not prevent the start.
     pub(crate) fn record(&self, files: &dyn Files) {
         let types = self.types();
-        if load(files, TYPES).as_ref() != Some(&types) {
+        self.members.start(types.command.shape.clone());
+        let members = self.members.record();
+        // First, because the old record of the types is all that tells of the members' program until then.
+        let has_members = load(files, MEMBER_TYPES) == members || store_members(files, members.as_ref()).is_ok();
+        if has_members && load(files, TYPES).as_ref() != Some(&types) {
             store(files, TYPES, &types).unwrap_or_else(|error| not_kept(&error));
         }
     }
+}
+
+pub(crate) fn store_members(files: &dyn Files, record: Option<&Record>) -> io::Result<()> {
+    record.map_or_else(|| files.remove(MEMBER_TYPES), |record| store(files, MEMBER_TYPES, record)).inspect_err(not_kept)
 }
 
 fn refused(source: &str, change: &Change) -> Error {

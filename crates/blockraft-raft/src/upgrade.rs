@@ -1,22 +1,26 @@
-//! Raises the group version during a rolling upgrade, and refuses commands that need a higher one.
+//! Raises the group's versions during a rolling upgrade, and refuses commands that need a higher one.
 //!
 //! A member raises the version when the connected processes of all members report a higher one, after a read index has confirmed
 //! its membership. An older program that is added at that moment stops with `Unsupported` as soon as it hears of the version.
 
 use core::time::Duration;
 
+use blockraft_types::NodeId;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::info;
 
+use crate::announcement::Announcement;
 use crate::app::App;
 use crate::error::{Error, ErrorKind, unavailable};
 use crate::health::PeerHealth;
 use crate::node::RaftNode;
 use crate::running::{RETRY_PAUSE, Running};
+use crate::versions::Version;
 
 impl<A: App> RaftNode<A> {
     /// The highest [`App::app_version`] that all members, including learners, have run at the same time.
     ///
+    /// A new group begins with the lowest version of its first members.
     /// Commands up to this [version](App::command_version) are accepted, and older programs can no longer be members.
     /// The result is 0 before this member has a group, and after it has stopped.
     #[must_use]
@@ -34,10 +38,11 @@ impl<A: App> Running<A> {
             let waited = began.get_or_insert_with(Instant::now).elapsed();
             let mut behind = self.peers();
             behind.retain(|peer| running_version(peer).unwrap_or(0) < version);
-            let is_certain = versions.own < version || behind.iter().any(|peer| running_version(peer).is_some());
+            let is_certain = versions.own.app < version || behind.iter().any(|peer| running_version(peer).is_some());
             let is_late = REPORT_TIME.min(self.request_timeout / 2) <= waited && self.role().leader.is_some();
             if is_certain || is_late && !behind.is_empty() {
-                let own = (versions.own < version).then(|| format!("this member runs version {}", versions.own));
+                let own =
+                    (versions.own.app < version).then(|| format!("this member runs version {}", versions.own.app));
                 let members = own.into_iter().chain(behind.iter().map(obstacle)).collect::<Vec<_>>().join(", ");
                 return Err(ErrorKind::Unsupported.saying(format_args!(
                     "the command needs application version {version} on all members, but {members}: upgrade and start \
@@ -60,12 +65,12 @@ impl<A: App> Running<A> {
                 Ok(newest) => newest,
                 Err(outdated) => return outdated,
             };
-            if versions.group() < newest || retry_at.is_some_and(|at| at <= Instant::now()) {
+            if newest.exceeds(versions.in_effect()) || retry_at.is_some_and(|at| at <= Instant::now()) {
                 retry_at = versions.adopt(newest).await.map(|pause| Instant::now() + pause);
-                info!(version = newest, "reached_group_version");
+                info!(version = newest.app, protocol = versions.protocol(), "reached_group_version");
                 self.health.news.notify_one();
             }
-            if newest == versions.own || self.common_version() <= newest {
+            if newest == versions.own || !self.common_version().exceeds(newest) {
                 let _reported_or_due = timeout(LOOK_INTERVAL, versions.reported.notified()).await;
                 continue;
             }
@@ -83,9 +88,30 @@ impl<A: App> Running<A> {
         }
     }
 
-    /// The version that all members run now.
-    pub(crate) fn common_version(&self) -> u32 {
-        self.peers().iter().map(|peer| running_version(peer).unwrap_or(0)).fold(self.health.versions.own, u32::min)
+    /// The versions that all members run now.
+    pub(crate) fn common_version(&self) -> Version {
+        let of_peer = |peer: &PeerHealth| {
+            let app = running_version(peer)?;
+            let protocol = self.health.table.lock().contacts.get(&peer.id)?.report.as_ref()?.protocol;
+            Some(Version { app, protocol })
+        };
+        let versions = self.peers().into_iter().map(|peer| of_peer(&peer).unwrap_or(Version::FIRST));
+        versions.fold(self.health.versions.own, Version::lowest)
+    }
+
+    /// Fails if the group has passed the `protocol` of the new member `node`, or is just about to.
+    pub(crate) fn require_protocol(&self, node: NodeId, protocol: u32) -> Result<(), Error> {
+        if self.health.versions.has_passed(protocol) || self.common_version().protocol > protocol {
+            return Err(ErrorKind::Unsupported.saying(format_args!(
+                "member {node} runs an older release of blockraft, with protocol version {protocol}, and couldn't read this \
+                 group's log: upgrade it to the release that the other members run"
+            )));
+        }
+        Ok(())
+    }
+
+    pub(crate) fn announcement(&self) -> Announcement {
+        Announcement::new(self.health.versions.own, self.health.versions.in_effect())
     }
 }
 
@@ -103,7 +129,7 @@ fn obstacle(peer: &PeerHealth) -> String {
 }
 
 /// How long a command waits for the first statuses of members that have just started.
-const REPORT_TIME: Duration = Duration::from_secs(2);
+pub(crate) const REPORT_TIME: Duration = Duration::from_secs(2);
 
 /// The removal of a member may raise the version without any status.
-const LOOK_INTERVAL: Duration = Duration::from_millis(500);
+pub(crate) const LOOK_INTERVAL: Duration = Duration::from_millis(500);

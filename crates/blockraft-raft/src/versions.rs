@@ -1,13 +1,14 @@
-//! The group version: the highest application version that all members have run at the same time.
+//! The group's versions: the highest application and protocol versions that all members have run at the same time.
 //!
-//! It only rises, so members can spread it as a maximum, without a log entry. Each
-//! member stores it, so that commands never again depend on all members being up.
+//! They begin at those of the founders, and only rise, so members can spread them as a maximum, without a log entry. Each
+//! member stores them, so that commands never again depend on all members being up.
 
 use core::sync::atomic::{AtomicU32, Ordering};
 use core::time::Duration;
 use std::io;
 use std::sync::{Arc, Weak};
 
+use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 use tracing::warn;
 
@@ -15,56 +16,130 @@ use crate::error::{Error, ErrorKind};
 use crate::snapshot::Snapshot;
 use crate::storage::checked_file;
 use crate::storage::files::{Files, if_found, with_files};
+use crate::storage::identity::Identity;
 
 pub(crate) struct Versions {
-    pub(crate) own: u32,
-    /// Notified when a status may have changed the group version.
+    pub(crate) own: Version,
+    /// Notified when a status may have changed the group's versions.
     pub(crate) reported: Notify,
-    group: AtomicU32,
-    /// The highest group version that any member has found.
-    heard: AtomicU32,
+    group: Rising,
+    /// The highest versions of the group that any member has found.
+    heard: Rising,
     /// Weak, because a stop waits until the directory is free, while callers may still hold this value.
     files: Weak<dyn Files>,
 }
 
-impl Versions {
-    pub(crate) async fn open(own: u32, files: &Arc<dyn Files>) -> Result<Self, Error> {
-        // The peers know the version too, so a damaged file needn't cost the member.
-        let stored = if_found(with_files(files, load).await).inspect_err(not_kept).ok().flatten().unwrap_or(0);
-        let (group, heard) = (stored.into(), stored.into());
-        let versions = Self { own, reported: Notify::new(), group, heard, files: Arc::downgrade(files) };
-        versions.newest().map(|_| versions)
+/// The versions of a program or of a group. Each rises by itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Version {
+    pub(crate) app: u32,
+    pub(crate) protocol: u32,
+}
+
+impl Version {
+    /// All that is certain of a member which hasn't announced its versions.
+    pub(crate) const FIRST: Self = Self { app: 0, protocol: 1 };
+
+    pub(crate) fn lowest(self, other: Self) -> Self {
+        Self { app: self.app.min(other.app), protocol: self.protocol.min(other.protocol) }
     }
 
+    pub(crate) fn exceeds(self, other: Self) -> bool {
+        self.lowest(other) != self
+    }
+
+    /// Whether a program of this version sends and reads announcements.
+    pub(crate) const fn announces(self) -> bool {
+        self.protocol > Self::FIRST.protocol
+    }
+
+    /// Fails if a program of this version is too old for the `group`.
+    pub(crate) fn require(self, group: Self) -> Result<(), Error> {
+        if group.protocol > self.protocol {
+            return Err(ErrorKind::Unsupported.saying(format_args!(
+                "this release of blockraft has protocol version {}, but its group has reached version {} and can't be \
+                 downgraded: start this member with the release that the other members run",
+                self.protocol, group.protocol
+            )));
+        }
+        refuse_downgrade(self.app, group.app)
+    }
+}
+
+impl Versions {
+    pub(crate) async fn open(own: Version, files: &Arc<dyn Files>) -> Result<Self, Error> {
+        // The peers know the versions too, so a damaged file needn't cost the member.
+        let app = if_found(with_files(files, load).await).inspect_err(not_kept).ok().flatten().unwrap_or(0);
+        let identity = with_files(files, Identity::load).await.inspect_err(not_kept);
+        let stored = Version { app, protocol: identity.map_or(Version::FIRST.protocol, |(_, protocol)| protocol) };
+        own.require(stored)?;
+        let files = Arc::downgrade(files);
+        Ok(Self { own, reported: Notify::new(), group: Rising::new(stored), heard: Rising::new(stored), files })
+    }
+
+    /// The group's application version.
     pub(crate) fn group(&self) -> u32 {
-        self.group.load(Ordering::Relaxed)
+        self.in_effect().app
     }
 
     /// The version of the library's protocol that every member, present and future, understands. It only rises.
     pub(crate) fn protocol(&self) -> u32 {
-        2
+        self.in_effect().protocol
     }
 
-    pub(crate) fn hear(&self, group: u32) {
-        self.heard.fetch_max(group, Ordering::Relaxed);
+    pub(crate) fn in_effect(&self) -> Version {
+        self.group.get()
+    }
+
+    pub(crate) fn hear(&self, group: Version) {
+        self.heard.raise(group);
         self.reported.notify_one();
     }
 
+    /// The highest known application version of the group.
     pub(crate) fn heard(&self) -> u32 {
-        self.heard.load(Ordering::Relaxed)
+        self.heard.get().app
     }
 
-    /// The highest known group version, or the reason to stop if this program is older.
-    pub(crate) fn newest(&self) -> Result<u32, Error> {
-        let group = self.heard();
-        refuse_downgrade(self.own, group).map(|()| group)
+    /// The highest known versions of the group, or the reason to stop if this program is older.
+    pub(crate) fn newest(&self) -> Result<Version, Error> {
+        let group = self.heard.get();
+        self.own.require(group).map(|()| group)
+    }
+
+    /// Whether the group is known to have left a program of `protocol` behind.
+    pub(crate) fn has_passed(&self, protocol: u32) -> bool {
+        self.heard.get().protocol > protocol
     }
 
     /// Stores `group` and puts it into effect. If it can't be stored, returns the time after which to try again.
-    pub(crate) async fn adopt(&self, group: u32) -> Option<Duration> {
-        let stored = with_files(&self.files.upgrade()?, move |files| store(files, group)).await;
-        self.group.store(group, Ordering::Relaxed);
+    pub(crate) async fn adopt(&self, group: Version) -> Option<Duration> {
+        let store = move |files: &dyn Files| {
+            Identity::raise_protocol(files, group.protocol).and_then(|()| store(files, group.app))
+        };
+        let stored = with_files(&self.files.upgrade()?, store).await;
+        self.group.raise(group);
         stored.inspect_err(not_kept).err().map(|_| STORE_PAUSE)
+    }
+}
+
+struct Rising {
+    app: AtomicU32,
+    protocol: AtomicU32,
+}
+
+impl Rising {
+    fn new(version: Version) -> Self {
+        Self { app: version.app.into(), protocol: version.protocol.into() }
+    }
+
+    fn get(&self) -> Version {
+        Version { app: self.app.load(Ordering::Relaxed), protocol: self.protocol.load(Ordering::Relaxed) }
+    }
+
+    fn raise(&self, version: Version) {
+        self.app.fetch_max(version.app, Ordering::Relaxed);
+        self.protocol.fetch_max(version.protocol, Ordering::Relaxed);
     }
 }
 
@@ -87,12 +162,12 @@ pub(crate) fn load(files: &dyn Files) -> io::Result<u32> {
     Ok(checked_file::open(files, NAME)?.0)
 }
 
+/// Also replaces the version that an abandoned bootstrap has left.
 pub(crate) fn store(files: &dyn Files, group: u32) -> io::Result<()> {
+    if group == 0 {
+        return files.remove(NAME);
+    }
     checked_file::write(files, NAME, &group, Snapshot::of_bytes(|_| Ok(()))).map(drop)
-}
-
-pub(crate) fn remove(files: &dyn Files) -> io::Result<()> {
-    files.remove(NAME)
 }
 
 const NAME: &str = "group-version";

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 /// A type, a field or a variant. Types with the same encoding, such as a newtype and its content, have the same shape.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(into = "Vec<Node>", try_from = "Vec<Node>")]
-pub(super) struct Shape {
+pub(crate) struct Shape {
     pub(super) kind: Kind,
     /// The name and the aliases of a field or variant. A tuple field may have the name of its type.
     pub(super) names: Vec<String>,

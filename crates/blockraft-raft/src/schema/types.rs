@@ -18,7 +18,7 @@ use crate::schema::trace::shape_of;
 #[non_exhaustive]
 pub struct StoredType {
     pub(super) name: String,
-    shape: Shape,
+    pub(super) shape: Shape,
 }
 
 impl StoredType {

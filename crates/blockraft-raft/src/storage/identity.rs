@@ -1,15 +1,18 @@
 //! The file `identity`, which ties a member's storage to an id and to a group.
+//!
+//! Its format byte is the group's protocol version, so a release that lacks this protocol refuses the storage.
 
 use std::io;
 
 use blockraft_log::{Anchor, LogStore};
 use blockraft_types::{ChainDigest, ClusterId, GroupId, Incarnation, Membership, NodeId, Position};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use crate::error::{Error, ErrorKind, failed, lost};
 use crate::snapshot::Snapshot;
-use crate::storage::checked_file;
-use crate::storage::files::{Files, ROLLED_BACK, SNAPSHOT, if_found};
+use crate::storage::checked_file::{self, FIRST_FORMAT};
+use crate::storage::files::{Files, ROLLED_BACK, SNAPSHOT, if_found, temporary};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Identity {
@@ -26,8 +29,7 @@ impl Identity {
         if let Some(report) = if_found(files.read(ROLLED_BACK)).map_err(unreadable)? {
             return Err(lost(&String::from_utf8_lossy(&report)));
         }
-        let read = || checked_file::verify(files, NAME).and_then(|()| Ok(checked_file::open::<Self>(files, NAME)?.0));
-        let stored = if_found(read()).map_err(unreadable)?;
+        let stored = if_found(Self::load(files)).map_err(unreadable)?.map(|(identity, _)| identity);
         let log = log.load(GROUP).map_err(failed(format!("reading the log in {files}")))?;
         let has_taken_part =
             log.as_ref().is_some_and(|log| log.hard_state.term.0 != 0 || log.last.position != Position::ZERO)
@@ -41,23 +43,51 @@ impl Identity {
                 Err(lost("the file `identity` is missing or old"))
             }
             Some(stored) => Ok(stored),
-            None => new.store(files).map(|()| new).map_err(failed(format!("writing to {files}"))),
+            None => new.store(FIRST_FORMAT.into(), files).map(|()| new).map_err(failed(format!("writing to {files}"))),
         }
     }
 
     /// Creates the log of the group, and only then records the group: a recorded group without a log means a loss.
-    pub(crate) fn join(&mut self, genesis: Membership, files: &dyn Files, log: &mut dyn LogStore) -> io::Result<()> {
+    pub(crate) fn join(
+        &mut self,
+        genesis: Membership,
+        protocol: u32,
+        files: &dyn Files,
+        log: &mut dyn LogStore,
+    ) -> io::Result<()> {
         if log.groups().contains(&GROUP) {
             log.reset(GROUP, birth(&genesis)).map_err(io::Error::other)?;
         } else {
             log.create_group(GROUP, birth(&genesis)).map_err(io::Error::other)?;
         }
         self.genesis = Some(genesis);
-        self.store(files)
+        self.store(protocol, files)
     }
 
-    fn store(&self, files: &dyn Files) -> io::Result<()> {
-        checked_file::write(files, NAME, self, Snapshot::of_bytes(|_| Ok(()))).map(drop)
+    /// The identity, and the protocol version of its group.
+    pub(crate) fn load(files: &dyn Files) -> io::Result<(Self, u32)> {
+        checked_file::verify(files, NAME)?;
+        checked_file::open_up_to(PROTOCOL, files, NAME).map(|(format, identity, _)| (identity, format.into()))
+    }
+
+    /// Records that the group has reached `protocol`.
+    pub(crate) fn raise_protocol(files: &dyn Files, protocol: u32) -> io::Result<()> {
+        // The state machine and the statuses may tell at the same time, and the writes would share a temporary file.
+        static RAISING: Mutex<()> = Mutex::new(());
+        if Self::load(files)?.1 >= protocol {
+            return Ok(());
+        }
+        let _alone = RAISING.lock();
+        let (identity, stored) = Self::load(files)?;
+        identity.store(protocol.max(stored), files)
+    }
+
+    fn store(&self, protocol: u32, files: &dyn Files) -> io::Result<()> {
+        let format = u8::try_from(protocol).map_err(io::Error::other)?;
+        let unfinished = temporary(NAME);
+        files.remove(&unfinished)?;
+        checked_file::encode(&|bytes| files.append(&unfinished, bytes), format, self, Snapshot::of_bytes(|_| Ok(())))?;
+        files.rename(&unfinished, NAME)
     }
 }
 
@@ -67,5 +97,8 @@ pub(crate) fn birth(genesis: &Membership) -> Anchor {
 }
 
 pub(crate) const GROUP: GroupId = GroupId(0);
+
+/// The protocol version of this release. Release 0.7.0 has version 1.
+pub(crate) const PROTOCOL: u8 = 2;
 
 const NAME: &str = "identity";

@@ -68,7 +68,7 @@ async fn a_member_that_is_down_holds_the_version_back_until_it_is_removed() {
 
 #[tokio::test(start_paused = true)]
 async fn a_member_that_sends_no_status_counts_as_version_zero() {
-    let group = Group::planned(2);
+    let group = Group::of(2).await;
     group.traffic.lock().drops = Some(|message| matches!(message, Message::Status(_)));
     assert_refused(&deploy_all(group, 1).await, 1, 1, "member 2 runs version 0").await;
 }

@@ -1,0 +1,83 @@
+//! Refuses commands that the program of another member can't decode.
+//!
+//! A member asks each process of its peers for its command type, with the inquiry that release 0.7.0 answers too.
+
+use std::sync::Arc;
+
+use blockraft_types::NodeId;
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::app::App;
+use crate::error::{Error, ErrorKind};
+use crate::external::peers::Group;
+use crate::running::{RETRY_PAUSE, Running};
+use crate::schema::members::MemberTypes;
+use crate::schema::{Schema, store_members};
+use crate::storage::files::{Files, with_files};
+use crate::upgrade::{LOOK_INTERVAL, REPORT_TIME};
+
+impl<A: App> Running<A> {
+    /// Succeeds if every member can decode `commands`. Waits briefly for the types of members that have just started.
+    pub(crate) async fn require_commands(&self, types: &MemberTypes, commands: &[&[u8]]) -> Result<(), Error> {
+        let lacking = |member| commands.iter().find_map(|command| types.lacking(member, command));
+        let deadline = Instant::now() + REPORT_TIME.min(self.request_timeout / 2);
+        let mut is_membership_fresh = false;
+        while !types.accepts_all() && lacking(None).is_some() {
+            let older = self.others().into_iter().filter_map(|member| Some((member, lacking(Some(member))?)));
+            let older: Vec<_> = older.collect();
+            let is_certain = older.iter().any(|(member, _)| self.has_current_type(types, *member));
+            match older.first() {
+                None if is_membership_fresh => break,
+                // An outdated membership may lack a member with an older program.
+                None => {
+                    self.refresh_membership().await;
+                    is_membership_fresh = true;
+                }
+                Some((_, part)) if is_certain || Instant::now() >= deadline => {
+                    let members = older.iter().map(|(member, _)| self.older_member(types, *member));
+                    return Err(ErrorKind::Unsupported.saying(format_args!(
+                        "the command needs {part} on all members, but {}: upgrade and start these members, or remove them",
+                        members.collect::<Vec<_>>().join(", ")
+                    )));
+                }
+                Some(_) => sleep(RETRY_PAUSE).await,
+            }
+        }
+        Ok(())
+    }
+
+    fn has_current_type(&self, types: &MemberTypes, member: NodeId) -> bool {
+        let mut processes = self.transport.peers().into_iter().filter_map(|link| link.connected);
+        processes.any(|process| process.node == member && types.has_heard(process))
+    }
+
+    fn older_member(&self, types: &MemberTypes, member: NodeId) -> String {
+        if self.has_current_type(types, member) {
+            format!("member {member} runs a program without it")
+        } else {
+            format!("member {member} is unreachable and isn't known to have it")
+        }
+    }
+}
+
+/// Keeps the members' types in line with the membership, and stores them whenever they have changed.
+pub(crate) async fn keep_member_types<A: App>(running: Arc<Running<A>>, schema: Arc<Schema>, files: Arc<dyn Files>) {
+    let types = &schema.members;
+    // `Schema::record` has stored it. A failure is logged, and repeated with the next change or start.
+    let mut stored = types.record();
+    loop {
+        let _told_or_due = timeout(LOOK_INTERVAL, types.told.notified()).await;
+        types.forget_removed(&running.membership());
+        if types.presumes_in_vain(&running.others())
+            && timeout(LOOK_INTERVAL, running.refresh_membership()).await.is_ok()
+            && types.presumes_in_vain(&running.others())
+        {
+            types.stop_presuming();
+        }
+        let record = types.record();
+        if record != stored {
+            stored.clone_from(&record);
+            let _logged = with_files(&files, move |files| store_members(files, record.as_ref())).await;
+        }
+    }
+}

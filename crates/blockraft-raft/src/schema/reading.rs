@@ -1,0 +1,202 @@
+//! Finds out from the shape of another program's command type whether that program can decode a command.
+
+use crate::schema::shape::{Kind, Shape};
+
+impl Shape {
+    /// Whether this type has everything that values of the type `own` may contain, as far as both could be traced.
+    pub(super) fn covers(&self, own: &Self) -> bool {
+        let covers_parts = || {
+            let mut parts = own.parts.iter().enumerate().filter(|(_, part)| !part.is_retired);
+            parts.all(|(position, part)| self.variant(position).is_some_and(|other| other.covers(part)))
+        };
+        match (self.kind, own.kind) {
+            _ if self.is_untraced() || own.is_untraced() => true,
+            (Kind::Enum, Kind::Enum) => covers_parts(),
+            (kind, own_kind) => {
+                (kind, self.ancestor, self.parts.len()) == (own_kind, own.ancestor, own.parts.len()) && covers_parts()
+            }
+        }
+    }
+
+    /// Names the part of `command`, a value of the type `own`, that this type lacks.
+    pub(super) fn lacks(&self, own: &Self, command: &[u8]) -> Option<String> {
+        match read_all(self, command, None) {
+            Err(Stop::NoVariant { rest }) => match read_all(own, command, Some(rest)) {
+                Err(Stop::Wanted(name)) => Some(format!("the variant `{name}`")),
+                // A hand-written `Deserialize` may read other parts than its shape shows.
+                Err(Stop::NoVariant { .. }) => None,
+                _ => Some("a variant".to_owned()),
+            },
+            Err(Stop::BytesLeft) => read_all(own, command, None).is_ok().then(|| "a field".to_owned()),
+            Ok(()) | Err(Stop::Unclear | Stop::Wanted(_)) => None,
+        }
+    }
+
+    const fn is_untraced(&self) -> bool {
+        matches!((self.kind, self.ancestor), (Kind::Unknown, None))
+    }
+
+    fn variant(&self, position: usize) -> Option<&Self> {
+        self.parts.get(position).filter(|part| !part.is_retired)
+    }
+}
+
+enum Stop<'a> {
+    /// The enum that begins `rest` bytes before the end doesn't have the variant.
+    NoVariant {
+        rest: usize,
+    },
+    BytesLeft,
+    /// The name of the variant that the reader was to find.
+    Wanted(&'a str),
+    /// A part isn't traced, or the value doesn't follow the shape.
+    Unclear,
+}
+
+fn read_all<'a>(shape: &'a Shape, bytes: &'a [u8], wanted: Option<usize>) -> Result<(), Stop<'a>> {
+    let mut reader = Reader { bytes, wanted };
+    reader.read(shape, None, DEPTH_MAX)?;
+    if reader.bytes.is_empty() { Ok(()) } else { Err(Stop::BytesLeft) }
+}
+
+/// Skips over postcard's encoding of a value.
+struct Reader<'a> {
+    bytes: &'a [u8],
+    /// Stops at the variant that begins so many bytes before the end.
+    wanted: Option<usize>,
+}
+
+/// A shape that is being read, and those that enclose it.
+#[derive(Clone, Copy)]
+struct Scope<'a, 'b> {
+    shape: &'a Shape,
+    outer: Option<&'b Scope<'a, 'b>>,
+}
+
+impl<'a> Reader<'a> {
+    fn read(&mut self, shape: &'a Shape, outer: Option<&Scope<'a, '_>>, depth_left: u16) -> Result<(), Stop<'a>> {
+        let depth_left = depth_left.checked_sub(1).ok_or(Stop::Unclear)?;
+        let scope = Scope { shape, outer };
+        match shape.kind {
+            Kind::Unknown => {
+                let mut ancestors = core::iter::successors(outer, |scope| scope.outer);
+                let repeated = shape.ancestor.and_then(|ancestor| ancestors.nth(ancestor)).ok_or(Stop::Unclear)?;
+                self.read(repeated.shape, repeated.outer, depth_left)
+            }
+            Kind::Bool | Kind::U8 | Kind::I8 => self.skip(1),
+            Kind::F32 => self.skip(4),
+            Kind::F64 => self.skip(8),
+            Kind::Unsigned | Kind::Signed => {
+                self.skip(1 + self.bytes.iter().take_while(|byte| **byte & 0x80 != 0).count())
+            }
+            Kind::Fields => shape.parts.iter().try_for_each(|field| self.read(field, Some(&scope), depth_left)),
+            Kind::List => {
+                let count = self.number()?;
+                let element = shape.parts.first().ok_or(Stop::Unclear)?;
+                if element.kind == Kind::U8 {
+                    return self.skip(count);
+                }
+                for _ in 0..count {
+                    let rest = self.bytes.len();
+                    self.read(element, Some(&scope), depth_left)?;
+                    // The elements take no bytes, so nothing limits their number.
+                    if self.bytes.len() == rest {
+                        break;
+                    }
+                }
+                Ok(())
+            }
+            Kind::Enum => {
+                let rest = self.bytes.len();
+                let variant = shape.variant(self.number()?).ok_or(Stop::NoVariant { rest })?;
+                if self.wanted == Some(rest) {
+                    return Err(Stop::Wanted(variant.names.first().map_or("", String::as_str)));
+                }
+                self.read(variant, Some(&scope), depth_left)
+            }
+        }
+    }
+
+    fn number(&mut self) -> Result<usize, Stop<'a>> {
+        let (number, rest) = postcard::take_from_bytes::<u64>(self.bytes).map_err(|_| Stop::Unclear)?;
+        self.bytes = rest;
+        usize::try_from(number).map_err(|_| Stop::Unclear)
+    }
+
+    fn skip(&mut self, count: usize) -> Result<(), Stop<'a>> {
+        self.bytes = self.bytes.get(count..).ok_or(Stop::Unclear)?;
+        Ok(())
+    }
+}
+
+/// Limits the stack for a recursive type.
+const DEPTH_MAX: u16 = 256;
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use blockraft_test_inputs::check_parser;
+    use serde::{Deserialize, Serialize};
+
+    use crate::schema::trace::shape_of;
+
+    #[derive(Serialize, Deserialize)]
+    enum Tree<L> {
+        Leaf(L),
+        Branch {
+            weights: (f32, f64, i64, u128, char, bool),
+            counts: Vec<u16>,
+            children: BTreeMap<String, Option<Self>>,
+        },
+    }
+
+    #[derive(Serialize, Deserialize)]
+    enum Old {
+        Red,
+    }
+
+    #[derive(Serialize, Deserialize)]
+    enum New {
+        Red,
+        Blue,
+    }
+
+    fn tree(last: New) -> Vec<u8> {
+        let branch = |last| {
+            let children = [("a".into(), Some(Tree::Leaf(New::Red))), ("b".into(), None), ("c".into(), Some(last))];
+            Tree::Branch {
+                weights: (1.0, 2.0, -300, u128::MAX, 'é', true),
+                counts: vec![300; 3],
+                children: children.into(),
+            }
+        };
+        postcard::to_vec(&branch(branch(Tree::Leaf(last)))).unwrap()
+    }
+
+    #[test]
+    fn a_missing_variant_is_found_behind_every_kind_of_value() {
+        let old = shape_of::<Tree<Old>>();
+        let new = shape_of::<Tree<New>>();
+        assert!(new.covers(&old) && new.covers(&new) && !old.covers(&new));
+        assert_eq!(old.lacks(&new, &tree(New::Red)), None);
+        assert_eq!(old.lacks(&new, &tree(New::Blue)).unwrap(), "the variant `Blue`");
+    }
+
+    #[test]
+    fn an_added_field_is_found() {
+        assert_eq!(shape_of::<(u8, u8)>().lacks(&shape_of::<(u8, u8, u8)>(), &[1, 2, 3]).unwrap(), "a field");
+    }
+
+    #[test]
+    fn mutated_commands_are_refused_only_if_the_older_type_cannot_decode_them() {
+        let old = shape_of::<Tree<Old>>();
+        let new = shape_of::<Tree<New>>();
+        check_parser(&[tree(New::Red), tree(New::Blue)], |command| {
+            let is_lacking = old.lacks(&new, command).is_some();
+            let is_command = postcard::from_bytes_exact::<Tree<New>>(command).is_ok();
+            assert!(!is_command || is_lacking == postcard::from_bytes_exact::<Tree<Old>>(command).is_err());
+            is_command
+        });
+    }
+}
