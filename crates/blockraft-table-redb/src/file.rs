@@ -2,16 +2,16 @@
 
 use std::fs::{self, File, TryLockError};
 use std::io;
-use std::path::{self, Path};
+use std::path::{self, Path, PathBuf};
 
 use blockraft_page_cache::reconcile;
-use blockraft_platform::sync_with_ancestors;
+use blockraft_platform::{Volume, allocated_bytes, sync_with_ancestors};
 
 use crate::checked::HEADER_END;
 
-/// An open file that nobody else can lock.
+/// An open file that nobody else can lock, and its directory.
 #[derive(Debug)]
-pub(crate) struct Locked(File);
+pub(crate) struct Locked(File, PathBuf);
 
 impl Locked {
     /// Opens the file. If it doesn't exist, `create` fills and syncs it under another name, so that an incomplete file at
@@ -22,8 +22,10 @@ impl Locked {
         if !path.try_exists()? {
             fs::create_dir_all(directory)?;
             let unfinished = path.with_added_extension("new");
-            let file =
-                Self::lock(File::options().read(true).write(true).create(true).truncate(false).open(&unfinished)?)?;
+            let file = Self::lock(
+                File::options().read(true).write(true).create(true).truncate(false).open(&unfinished)?,
+                directory,
+            )?;
             // Another process may have finished the file since the first check.
             if !path.try_exists()? {
                 file.0.set_len(0)?;
@@ -31,7 +33,7 @@ impl Locked {
                 fs::rename(&unfinished, &path)?;
             }
         }
-        let file = Self::lock(File::options().read(true).write(true).open(&path)?)?;
+        let file = Self::lock(File::options().read(true).write(true).open(&path)?, directory)?;
         // A commit syncs its pages before the header refers to them, so only the header can read back without being durable.
         reconcile(&file.0, ..HEADER_END)?;
         // At every start, since the process that created the file may have been killed before these syncs.
@@ -43,9 +45,15 @@ impl Locked {
         self.0.try_clone()
     }
 
-    fn lock(file: File) -> io::Result<Self> {
+    /// The file's volume, and how much of it the file takes. `None` on a file system that doesn't know its size.
+    pub(crate) fn measure(&self) -> Option<(Volume, u64)> {
+        let volume = Volume::at(&self.1).ok().filter(|volume| volume.bytes != 0)?;
+        Some((volume, allocated_bytes(&self.0.metadata().ok()?)))
+    }
+
+    fn lock(file: File, directory: &Path) -> io::Result<Self> {
         match file.try_lock() {
-            Ok(()) => Ok(Self(file)),
+            Ok(()) => Ok(Self(file, directory.to_owned())),
             Err(TryLockError::WouldBlock) => Err(io::Error::new(
                 io::ErrorKind::ResourceBusy,
                 "the table is already open, in this or another process",

@@ -3,18 +3,21 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Instant;
 use std::{fmt, io};
 
 use blockraft_table::table::{FlushError, Pair, ReadError, WriteError};
-use blockraft_table::{Change, KeyRange, Table, View, WriteBatch};
+use blockraft_table::{Change, KeyRange, PageLimit, Space, Table, View, WriteBatch};
 use parking_lot::{Mutex, RwLock};
 use redb::backends::FileBackend;
 use redb::{
-    Builder, Database, Durability, ReadOnlyTable, ReadableDatabase, ReadableTable, StorageBackend, TableDefinition,
+    Builder, Database, Durability, ReadOnlyTable, ReadableDatabase, ReadableTable, ReadableTableMetadata,
+    StorageBackend, TableDefinition,
 };
 
 use crate::checked::Checked;
 use crate::file::Locked;
+use crate::usage::Usage;
 
 /// An ordered table in one file. The source of each of its errors is an [`io::Error`].
 pub struct RedbTable {
@@ -22,6 +25,7 @@ pub struct RedbTable {
     latest: RwLock<Snapshot>,
     /// Held during a commit, so that `latest` changes in the order of commits.
     state: Mutex<State>,
+    usage: Mutex<Usage>,
     database: Database,
     lock: Option<Locked>,
 }
@@ -59,7 +63,7 @@ impl RedbTable {
         guarded(|| {
             let database = Builder::new().set_cache_size(cache_bytes).create_with_backend(file)?;
             let latest = RwLock::new(Snapshot::of(&database)?);
-            Ok(Self { latest, state: Mutex::new(State::Unflushed), database, lock: None })
+            Ok(Self { latest, state: Mutex::new(State::Unflushed), usage: Mutex::default(), database, lock: None })
         })
     }
 
@@ -88,8 +92,34 @@ impl Table for RedbTable {
     }
 
     fn write(&self, batch: WriteBatch) -> Result<(), WriteError> {
-        self.commit(State::Unflushed, |database| apply(database, &batch.changes))
-            .map_err(|error| WriteError { source: error.into() })
+        self.commit(State::Unflushed, |database| {
+            self.usage.lock().add(&batch.changes);
+            apply(database, &batch.changes)
+        })
+        .map_err(|error| WriteError { source: error.into() })
+    }
+
+    fn space(&self) -> Option<Space> {
+        let (volume, allocated) = self.lock.as_ref()?.measure()?;
+        let mut space = Space::default();
+        space.volume_bytes = volume.bytes;
+        space.free_bytes = volume.free_bytes;
+        space.reusable_bytes = self.usage.lock().reusable_bytes(allocated);
+        space.page_bytes = allocated - space.reusable_bytes;
+        Some(space)
+    }
+
+    /// Writes wait, since they couldn't reuse any page during the walk. Damage is left to the read that needs the page.
+    fn count_reusable_space(&self) {
+        let _no_commit = self.state.lock();
+        if !self.usage.lock().is_count_due() {
+            return;
+        }
+        let began = Instant::now();
+        let latest = self.latest.read().clone();
+        let stats = guarded(|| Ok(latest.0.stats()?));
+        let bytes = stats.map_or(u64::MAX, |it| it.stored_bytes() + it.metadata_bytes() + it.fragmented_bytes());
+        self.usage.lock().counted(bytes, began);
     }
 
     fn flush(&self) -> Result<(), FlushError> {
@@ -126,14 +156,16 @@ impl View for Snapshot {
     }
 
     fn scan(&self, range: KeyRange<'_>, limit: usize) -> Result<Vec<Pair>, ReadError> {
+        self.scan_page(range, PageLimit { pairs: limit, bytes: usize::MAX })
+    }
+
+    fn scan_page(&self, range: KeyRange<'_>, limit: PageLimit) -> Result<Vec<Pair>, ReadError> {
         if range.end <= range.first {
             return Ok(Vec::new());
         }
         guarded(|| {
-            let rows = self.0.range(range.first..range.end)?.take(limit);
-            Ok(rows
-                .map(|row| row.map(|(key, value)| (key.value().to_vec(), value.value().to_vec())))
-                .collect::<Result<_, _>>()?)
+            let rows = self.0.range(range.first..range.end)?;
+            Ok(limit.collect(rows.map(|row| row.map(|(key, value)| (key.value().to_vec(), value.value().to_vec()))))?)
         })
         .map_err(|error| ReadError { source: error.into() })
     }

@@ -8,7 +8,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use blockraft_table::table::{FlushError, ReadError, WriteError};
-use blockraft_table::{Table, View, WriteBatch};
+use blockraft_table::{Space, Table, View, WriteBatch};
 use parking_lot::{Mutex, RwLock};
 
 use crate::buffer::{Buffer, Value};
@@ -170,6 +170,14 @@ impl<T: Table> Table for BufferedTable<T> {
     fn has_room_in_memory(&self) -> bool {
         let is_read = self.shared.buffers.read().filling.is_locked();
         !is_read && !self.writing.is_locked() && !self.is_full()
+    }
+
+    fn space(&self) -> Option<Space> {
+        self.shared.table.space()
+    }
+
+    fn count_reusable_space(&self) {
+        self.shared.table.count_reusable_space();
     }
 
     fn flush(&self) -> Result<(), FlushError> {

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use blockraft_table::table::{FlushError, Pair, ReadError, WriteError};
-use blockraft_table::{Change, KeyRange, Table, View, WriteBatch};
+use blockraft_table::{Change, KeyRange, PageLimit, Space, Table, View, WriteBatch};
 use rocksdb::perf::{PerfContext, PerfMetric, PerfStatsLevel, set_perf_stats};
 use rocksdb::{DB, DEFAULT_COLUMN_FAMILY_NAME, Direction, IteratorMode, ReadOptions, Snapshot};
 use smallvec::SmallVec;
@@ -184,6 +184,14 @@ impl Table for RocksTable {
     }
 
     /// Writes out and syncs the memtable.
+    fn space(&self) -> Option<Space> {
+        let volume = blockraft_platform::Volume::at(self.database.path()).ok().filter(|volume| volume.bytes != 0)?;
+        let mut space = Space::default();
+        space.volume_bytes = volume.bytes;
+        space.free_bytes = volume.free_bytes;
+        Some(space)
+    }
+
     fn flush(&self) -> Result<(), FlushError> {
         self.database.flush().map_err(|source| FlushError { source: source.into() })
     }
@@ -216,21 +224,23 @@ impl View for RocksView<'_> {
     }
 
     fn scan(&self, range: KeyRange<'_>, limit: usize) -> Result<Vec<Pair>, ReadError> {
-        if range.end <= range.first || limit == 0 {
+        self.scan_page(range, PageLimit { pairs: limit, bytes: usize::MAX })
+    }
+
+    fn scan_page(&self, range: KeyRange<'_>, limit: PageLimit) -> Result<Vec<Pair>, ReadError> {
+        if range.end <= range.first || limit.pairs == 0 {
             return Ok(Vec::new());
         }
         let first = prefixed(self.table.prefix, range.first);
         let mut options = ReadOptions::default();
         options.set_iterate_upper_bound(prefixed(self.table.prefix, range.end).into_vec());
         let rows = self.snapshot.iterator_opt(IteratorMode::From(&first, Direction::Forward), options);
-        let mut pairs = Vec::new();
-        for row in rows.take(limit) {
+        limit.collect(rows.map(|row| {
             let (key, value) = row.map_err(unread)?;
             // The range starts and ends with the prefix, so all keys in the range have the prefix.
             let key = key.get(usize::from(self.table.prefix.is_some())..).unwrap_or_default();
-            pairs.push((key.to_vec(), value.into_vec()));
-        }
-        Ok(pairs)
+            Ok((key.to_vec(), value.into_vec()))
+        }))
     }
 }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use blockraft_table::table::{FlushError, Pair, ReadError, WriteError};
-use blockraft_table::{KeyRange, Table, View, WriteBatch};
+use blockraft_table::{KeyRange, PageLimit, Space, Table, View, WriteBatch};
 
 use crate::health::Health;
 
@@ -44,6 +44,14 @@ impl<T: Table> Table for WatchedTable<T> {
         self.table.has_room_in_memory()
     }
 
+    fn space(&self) -> Option<Space> {
+        self.table.space()
+    }
+
+    fn count_reusable_space(&self) {
+        self.table.count_reusable_space();
+    }
+
     fn flush(&self) -> Result<(), FlushError> {
         self.table.flush().inspect_err(|error| self.health.note(&error.source))
     }
@@ -60,5 +68,9 @@ impl View for Watched<'_> {
 
     fn scan(&self, range: KeyRange<'_>, limit: usize) -> Result<Vec<Pair>, ReadError> {
         self.health.read(|| self.view.scan(range, limit))
+    }
+
+    fn scan_page(&self, range: KeyRange<'_>, limit: PageLimit) -> Result<Vec<Pair>, ReadError> {
+        self.health.read(|| self.view.scan_page(range, limit))
     }
 }

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use thiserror::Error;
 
+use crate::page::PageLimit;
 use crate::table::{Change, FlushError, KeyRange, Pair, ReadError, Table, View, WriteBatch, WriteError};
 
 /// A [`Table`] in memory for tests.
@@ -138,13 +139,16 @@ impl View for MemoryView {
     }
 
     fn scan(&self, range: KeyRange<'_>, limit: usize) -> Result<Vec<Pair>, ReadError> {
+        self.scan_page(range, PageLimit { pairs: limit, bytes: usize::MAX })
+    }
+
+    fn scan_page(&self, range: KeyRange<'_>, limit: PageLimit) -> Result<Vec<Pair>, ReadError> {
         self.table.image.lock().fail(Fault::Read).map_err(|fault| ReadError { source: fault.into() })?;
         if range.end <= range.first {
             return Ok(Vec::new());
         }
         let bounds = (Bound::Included(range.first), Bound::Excluded(range.end));
-        let pairs = self.pairs.range::<[u8], _>(bounds).take(limit);
-        Ok(pairs.map(|(key, value)| (key.clone(), value.clone())).collect())
+        limit.collect(self.pairs.range::<[u8], _>(bounds).map(|(key, value)| Ok((key.clone(), value.clone()))))
     }
 }
 

@@ -9,6 +9,9 @@ use std::sync::Arc;
 
 use thiserror::Error;
 
+use crate::page::PageLimit;
+use crate::space::Space;
+
 /// An ordered table.
 ///
 /// # Who calls it
@@ -57,6 +60,16 @@ pub trait Table: Send + Sync + fmt::Debug + 'static {
         false
     }
 
+    /// The space of the table's volume, from one call of the file system. By default `None`, as for a table in memory.
+    ///
+    /// A replicated state uses it to stop growing before the volume is full, so a wrapper should forward it.
+    fn space(&self) -> Option<Space> {
+        None
+    }
+
+    /// Brings [`Space::reusable_bytes`] up to date, unless it has done so recently. It may read the whole table, and delay writes.
+    fn count_reusable_space(&self) {}
+
     /// Makes all batches written before the call durable.
     ///
     /// # Errors
@@ -85,6 +98,21 @@ pub trait View {
     /// # Errors
     /// The table couldn't be read. A result shorter than `limit` always means that the range has no more pairs.
     fn scan(&self, range: KeyRange<'_>, limit: usize) -> Result<Vec<Pair>, ReadError>;
+
+    /// As [`scan`](Self::scan), for values that may be large. By default with one `scan` for each pair.
+    ///
+    /// # Errors
+    /// The table couldn't be read. A result that doesn't reach `limit` always means that the range has no more pairs.
+    fn scan_page(&self, range: KeyRange<'_>, limit: PageLimit) -> Result<Vec<Pair>, ReadError> {
+        let mut first = range.first.to_vec();
+        limit.collect(core::iter::from_fn(|| {
+            let pair = self.scan(KeyRange { first: &first, end: range.end }, 1).map(|mut pairs| pairs.pop());
+            if let Ok(Some((key, _))) = &pair {
+                first = [key.as_slice(), &[0]].concat();
+            }
+            pair.transpose()
+        }))
+    }
 }
 
 /// A key with its value.
@@ -177,6 +205,14 @@ impl<T: Table + ?Sized> Table for Arc<T> {
         (**self).has_room_in_memory()
     }
 
+    fn space(&self) -> Option<Space> {
+        (**self).space()
+    }
+
+    fn count_reusable_space(&self) {
+        (**self).count_reusable_space();
+    }
+
     fn flush(&self) -> Result<(), FlushError> {
         (**self).flush()
     }
@@ -197,6 +233,14 @@ impl<T: Table + ?Sized> Table for Box<T> {
 
     fn has_room_in_memory(&self) -> bool {
         (**self).has_room_in_memory()
+    }
+
+    fn space(&self) -> Option<Space> {
+        (**self).space()
+    }
+
+    fn count_reusable_space(&self) {
+        (**self).count_reusable_space();
     }
 
     fn flush(&self) -> Result<(), FlushError> {

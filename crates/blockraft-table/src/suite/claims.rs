@@ -8,6 +8,7 @@ use std::sync::mpsc;
 use rand_xoshiro::SplitMix64;
 use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
+use crate::page::PageLimit;
 use crate::suite::directory::Directory;
 use crate::table::{Change, KeyRange, Pair, Table, View, WriteBatch};
 
@@ -25,7 +26,20 @@ pub(super) const CLAIMS: &[(&str, Check)] = &[
     ("what was flushed survives a power cut", what_was_flushed_survives_a_power_cut),
     ("after a power cut the table is as after one of its batches", a_power_cut_leaves_whole_batches_in_order),
     ("a table does what an ordered map does", a_table_does_what_an_ordered_map_does),
+    ("a page ends with the pair that reaches its limit", a_page_ends_with_the_pair_that_reaches_its_limit),
 ];
+
+fn a_page_ends_with_the_pair_that_reaches_its_limit(directory: &dyn Directory) -> Result<(), String> {
+    let table = directory.open();
+    write(table.as_ref(), vec![set("a", "123"), set("b", "123"), set("c", "123"), set("d", "123")])?;
+    for (pairs, bytes, expected) in [(9, 1, 1), (9, 4, 1), (9, 5, 2), (9, 99, 3), (2, 99, 2)] {
+        let limit = PageLimit { pairs, bytes };
+        let page = table.view().scan_page(KeyRange { first: b"a", end: b"d" }, limit).map_err(told("scan_page"))?;
+        let expected = Vec::from_iter(["a", "b", "c"].into_iter().take(expected).map(|key| pair(key, "123")));
+        expect(&format!("the page for {limit:?}"), &page, &expected)?;
+    }
+    Ok(())
+}
 
 fn a_new_table_is_empty(directory: &dyn Directory) -> Result<(), String> {
     let table = directory.open();

@@ -1,0 +1,45 @@
+//! Tracks how much of the table's file is in use, since redb tells that only by walking the whole tree.
+
+use std::time::Instant;
+
+use blockraft_table::Change;
+
+#[derive(Default)]
+pub(crate) struct Usage {
+    /// An upper bound of the tree's size; `None` before the first count.
+    tree_bytes_max: Option<u64>,
+    is_exact: bool,
+    next_count: Option<Instant>,
+}
+
+impl Usage {
+    /// Each new row may split a page, and a large one is rounded up to a power of two.
+    pub(crate) fn add(&mut self, changes: &[Change]) {
+        self.is_exact = false;
+        let Some(tree_bytes) = &mut self.tree_bytes_max else { return };
+        for change in changes {
+            if let Change::Set { key, value } = change {
+                *tree_bytes = tree_bytes.saturating_add(PAGE_BYTES + 2 * (key.len() + value.len()) as u64);
+            }
+        }
+    }
+
+    pub(crate) fn is_count_due(&self) -> bool {
+        !self.is_exact && self.next_count.is_none_or(|next| Instant::now() >= next)
+    }
+
+    /// Records a count that `began` earlier. Counts take at most a tenth of the time.
+    pub(crate) fn counted(&mut self, tree_bytes: u64, began: Instant) {
+        *self =
+            Self { tree_bytes_max: Some(tree_bytes), is_exact: true, next_count: Some(began + 10 * began.elapsed()) };
+    }
+
+    /// For a file that takes `allocated` bytes of its volume.
+    pub(crate) fn reusable_bytes(&self, allocated: u64) -> u64 {
+        // The checksums, and redb's own tables.
+        let overhead = allocated / 256 + (1 << 20);
+        self.tree_bytes_max.map_or(0, |tree_bytes| allocated.saturating_sub(tree_bytes).saturating_sub(overhead))
+    }
+}
+
+const PAGE_BYTES: u64 = 4096;

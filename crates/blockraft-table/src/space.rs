@@ -1,0 +1,15 @@
+//! The disk space of a table.
+
+/// What a table knows about its volume. See [`Table::space`](crate::Table::space).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Space {
+    /// The size of the volume.
+    pub volume_bytes: u64,
+    /// The free space of the volume.
+    pub free_bytes: u64,
+    /// A lower bound of the space within the table's files that it can use again.
+    pub reusable_bytes: u64,
+    /// The size of the pages that the table copies when a batch changes them. It is zero for a table that only appends.
+    pub page_bytes: u64,
+}
