@@ -13,16 +13,19 @@
 //! | 5 | a block's key | the bytes of a held block |
 //! | 6 | nothing | the [`Rules`](crate::list::Rules) |
 //! | 7 | the application's key | its value |
+//! | `0xe0` | a number | a part of the [`journal`] |
 //! | from `0xf0` on | | rows that belong to one process, and are deleted at the next start |
 //!
 //! The header has version 2 while the table has held blocks, rules or entries. Otherwise it has version 1.
 
+pub(crate) mod gaps;
+mod journal;
 pub(crate) mod map;
 pub(crate) mod records;
+pub(crate) mod space;
 
 use std::collections::BTreeMap;
 use std::io;
-use std::ops::Bound;
 use std::sync::{Arc, OnceLock};
 
 use blockraft_table::{Change, KeyRange, Table, WriteBatch};
@@ -31,7 +34,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::backend::with_causes;
 use crate::key::Key;
+use crate::rows::gaps::{Gaps, behind};
 use crate::rows::map::{Map, TEMPORARY};
+use crate::rows::space::{Gauge, Unsaved};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Set {
@@ -92,7 +97,14 @@ struct Header {
 }
 
 pub(crate) struct Rows {
+    /// Read it through [`table`](Self::table). `None` for rows in memory, and once they are closed.
     table: Option<Arc<dyn Table>>,
+    /// Stays set after [`close`](Self::close), or the member would take its unsaved rows for a state that needs no sync.
+    has_table: bool,
+    gaps: Gaps,
+    pub(crate) gauge: Arc<Gauge>,
+    /// About the bytes of the rows that were changed since the last measurement of the volume.
+    unmeasured_bytes: usize,
     kind: u8,
     recent: Layer,
     /// Oldest first.
@@ -111,6 +123,10 @@ impl Default for Rows {
     fn default() -> Self {
         Self {
             table: None,
+            has_table: false,
+            gaps: Gaps::default(),
+            gauge: Arc::default(),
+            unmeasured_bytes: 0,
             kind: 0,
             recent: Layer::default(),
             sealed: Vec::new(),
@@ -161,6 +177,13 @@ impl SealedRows {
         }
         // The sort is stable, so the newest change of a row comes last.
         changes.sort_by(|one, other| row_of(one).cmp(row_of(other)));
+        changes.dedup_by(|newer, older| {
+            let is_same_row = row_of(newer) == row_of(older);
+            if is_same_row {
+                core::mem::swap(newer, older);
+            }
+            is_same_row
+        });
         let dropped = self.layers.iter().flat_map(|layer| &layer.dropped);
         changes.extend(dropped.cloned().map(|(first, end)| Change::RemoveRange { first, end }));
         Ok(WriteBatch { changes })
@@ -171,7 +194,12 @@ impl Rows {
     pub(crate) fn open(table: Arc<dyn Table>, kind: u8) -> io::Result<Self> {
         let mut rows = Self { kind, ..Self::default() };
         let invalid = |text| io::Error::new(io::ErrorKind::InvalidData, text);
-        if let Some(bytes) = rows.checked(table.get(&HEADER))? {
+        let mut header = rows.checked(table.get(&HEADER))?;
+        if header.as_deref() == Some(journal::MARK) {
+            rows.checked(journal::finish(table.as_ref()))?;
+            header = rows.checked(table.get(&HEADER))?;
+        }
+        if let Some(bytes) = header {
             let header = postcard::from_bytes::<Header>(&bytes).ok();
             let header = header.filter(|header| matches!(header.version, VERSION | EXTENDED_VERSION));
             let header = header.ok_or_else(|| invalid("the block list is damaged, or a newer release wrote it"))?;
@@ -189,11 +217,18 @@ impl Rows {
         rows.checked(table.write(WriteBatch { changes }))?;
         // The log may be compacted up to the position that was just read.
         rows.checked(table.flush())?;
-        Ok(Self { table: Some(table), ..rows })
+        rows.gauge.measure_thoroughly(table.as_ref());
+        rows.judge_space();
+        Ok(Self { table: Some(table), has_table: true, ..rows })
     }
 
     pub(crate) const fn has_table(&self) -> bool {
-        self.table.is_some()
+        self.has_table
+    }
+
+    /// Every read begins here, so that closed or failed rows never look empty or complete. `None` for rows in memory.
+    fn table(&self) -> io::Result<Option<&dyn Table>> {
+        self.check().map(|()| self.table.as_deref())
     }
 
     pub(crate) fn count(&self, set: Set) -> u64 {
@@ -201,10 +236,11 @@ impl Rows {
     }
 
     pub(crate) fn contains(&self, set: Set, key: &Key) -> io::Result<bool> {
+        let table = self.table()?;
         if self.count(set) == 0 {
             return Ok(false);
         }
-        match (self.layers().rev().find_map(|layer| layer.sets.get(&set)?.get(key)), &self.table) {
+        match (self.layers().rev().find_map(|layer| layer.sets.get(&set)?.get(key)), table) {
             (Some(is_present), _) => Ok(*is_present),
             (None, Some(table)) => Ok(self.checked(table.get(&set.row(key.as_bytes())))?.is_some()),
             (None, None) => Ok(false),
@@ -222,7 +258,12 @@ impl Rows {
 
     /// As [`set`](Self::set), for a caller who knows that it is a change.
     pub(crate) fn change(&mut self, set: Set, key: Key, is_present: bool) {
-        let (count, keys) = (self.counts.entry(set).or_default(), self.recent.sets.entry(set).or_default());
+        if is_present {
+            self.gaps.fill(|| set.row(key.as_bytes()));
+        }
+        self.unmeasured_bytes += ROW_BYTES;
+        let count = self.counts.entry(set).or_default();
+        let keys = self.recent.sets.entry(set).or_default();
         *count = if is_present { count.saturating_add(1) } else { count.saturating_sub(1) };
         // Two changes in one layer cancel each other.
         if keys.remove(&key).is_none() {
@@ -240,27 +281,31 @@ impl Rows {
 
     /// About `limit` keys behind `after`. Even an empty page may have a next one.
     pub(crate) fn page(&self, set: Set, after: Option<&Key>, limit: usize) -> io::Result<Page> {
+        let table = self.table()?;
         if self.count(set) == 0 {
             return Ok(Page::default());
         }
-        let range = (after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
+        let tag = set.row(&[]);
+        let end = set.row(&BEYOND);
+        let start = self.gaps.skip(after.map_or_else(|| tag.clone(), |key| behind(&set.row(key.as_bytes()))));
+        let key_of = |row: &[u8]| row.strip_prefix(tag.as_slice()).map(Key::new);
+        let Some(first) = key_of(&start).filter(|_| start < end) else { return Ok(Page::default()) };
+        let range = KeyRange { first: &start, end: &end };
+        let stored = table.map(|table| self.checked(table.view().scan(range, limit))).transpose()?;
+        let stored = stored.into_iter().flatten().filter_map(|(row, _)| Some((key_of(&row)?, true))).collect();
         let layers = self.layers().filter_map(|layer| layer.sets.get(&set));
-        let layers = layers.map(|keys| keys.range(range).take(limit).map(|(key, is)| (key.clone(), *is)).collect());
-        let sources: Vec<Vec<(Key, bool)>> = [self.stored(set, after, limit)?].into_iter().chain(layers).collect();
+        let layers = layers.map(|keys| keys.range(&first..).take(limit).map(|(key, is)| (key.clone(), *is)).collect());
+        let sources: Vec<Vec<(Key, bool)>> = [stored].into_iter().chain(layers).collect();
         let ends = sources.iter().filter(|keys| keys.len() == limit).filter_map(|keys| Some(&keys.last()?.0));
         let next = ends.min().cloned();
         let known = sources.into_iter().flatten().filter(|(key, _)| next.as_ref().is_none_or(|next| key <= next));
         let mut merged = BTreeMap::new();
         merged.extend(known);
+        let removed = merged.iter().take_while(|(_, is_present)| !**is_present).last();
+        if let Some((last_removed, _)) = removed {
+            self.gaps.add(start, behind(&set.row(last_removed.as_bytes())));
+        }
         Ok(Page { keys: merged.into_iter().filter_map(|(key, is_present)| is_present.then_some(key)).collect(), next })
-    }
-
-    fn stored(&self, set: Set, after: Option<&Key>, limit: usize) -> io::Result<Vec<(Key, bool)>> {
-        let Some(table) = &self.table else { return Ok(Vec::new()) };
-        let (tag, end) = (set.row(&[]), set.row(&BEYOND));
-        let first = after.map_or_else(|| tag.clone(), |key| [set.row(key.as_bytes()), vec![0]].concat());
-        let pairs = self.checked(table.view().scan(KeyRange { first: &first, end: &end }, limit))?;
-        Ok(pairs.iter().filter_map(|(row, _)| Some((Key::new(row.get(tag.len()..)?), true))).collect())
     }
 
     /// Begins a transaction, unless one is open.
@@ -275,6 +320,27 @@ impl Rows {
     pub(crate) fn commit(&mut self, position: &[u8]) {
         self.position = Some(position.to_vec());
         self.has_uncommitted = false;
+        if let Some(table) = &self.table
+            && self.unmeasured_bytes >= UNMEASURED_BYTES_MAX
+        {
+            self.unmeasured_bytes = 0;
+            self.gauge.measure(table.as_ref());
+            self.judge_space();
+        }
+    }
+
+    /// Decides whether the state may grow, from the last measurement.
+    pub(crate) fn judge_space(&self) {
+        let add =
+            |sum: Unsaved, layer: Unsaved| Unsaved { rows: sum.rows + layer.rows, bytes: sum.bytes + layer.bytes };
+        self.gauge.judge(self.layers().map(Layer::size).fold(Unsaved::default(), add));
+    }
+
+    /// The work of measuring the volume, which needs no lock. Call [`judge_space`](Self::judge_space) afterwards.
+    pub(crate) fn measurer(&self) -> impl FnOnce() + use<> {
+        let table = self.table.clone();
+        let gauge = Arc::clone(&self.gauge);
+        move || table.into_iter().for_each(|table| gauge.measure_thoroughly(table.as_ref()))
     }
 
     pub(crate) fn position(&self) -> Option<&[u8]> {
@@ -286,7 +352,8 @@ impl Rows {
     }
 
     pub(crate) fn is_layer_full(&self) -> bool {
-        self.has_table() && self.layer_rows_max <= self.recent_rows() + self.recent.record_bytes / ROW_BYTES
+        let rows = self.recent_rows() + self.recent.record_bytes / ROW_BYTES;
+        self.has_table() && (rows >= self.layer_rows_max || self.gauge.is_layer_full(self.recent.size()))
     }
 
     /// Ends the recent layer, if there is a table for it.
@@ -314,18 +381,30 @@ impl Rows {
 
     /// The work of making sealed rows durable, which needs no lock. Call [`forget`](Self::forget) afterwards.
     pub(crate) fn writer(&self) -> impl FnOnce(&SealedRows) -> io::Result<()> + use<> {
-        let rows = Self { table: self.table.clone(), failure: Arc::clone(&self.failure), ..Self::default() };
+        let failure = Arc::clone(&self.failure);
+        let rows = Self { table: self.table.clone(), gauge: Arc::clone(&self.gauge), failure, ..Self::default() };
         move |sealed| {
-            rows.check()?;
-            let Some(table) = &rows.table else { return Ok(()) };
-            rows.checked(table.write(sealed.batch()?))?;
-            rows.checked(table.flush())
+            let Some(table) = rows.table()? else { return Ok(()) };
+            let batch = sealed.batch()?;
+            let bytes: usize = batch.changes.iter().map(bytes_of).sum();
+            rows.gauge.measure(table);
+            if rows.gauge.needs_steps(Unsaved { rows: batch.changes.len() as u64, bytes: bytes as u64 }) {
+                rows.checked(journal::begin(table, &HEADER, batch.changes).and_then(|()| journal::finish(table)))?;
+            } else {
+                rows.checked(table.write(batch))?;
+                rows.checked(table.flush())?;
+            }
+            rows.gauge.measure_thoroughly(table);
+            Ok(())
         }
     }
 
     /// Drops the layers that the table now has.
     pub(crate) fn forget(&mut self, written: &SealedRows) {
         self.sealed.drain(..written.layers.len().min(self.sealed.len()));
+        // There are no more gaps than unsaved rows.
+        self.gaps = Gaps::default();
+        self.judge_space();
     }
 
     /// Releases the table, although a call of the store that hangs may keep these rows alive.
@@ -354,7 +433,16 @@ fn row_of(change: &Change) -> &[u8] {
     key
 }
 
+fn bytes_of(change: &Change) -> usize {
+    row_of(change).len() + if let Change::Set { value, .. } = change { value.len() } else { 0 }
+}
+
 impl Layer {
+    fn size(&self) -> Unsaved {
+        let keys = self.rows() - self.records.len();
+        Unsaved { rows: self.rows() as u64, bytes: (keys * ROW_BYTES + self.record_bytes) as u64 }
+    }
+
     fn rows(&self) -> usize {
         self.sets.values().map(BTreeMap::len).sum::<usize>() + self.records.len()
     }
@@ -364,6 +452,9 @@ impl Layer {
 const LAYER_ROWS_MAX: usize = 1 << 17;
 /// So many bytes of a record count as a further row.
 const ROW_BYTES: usize = 64;
+
+/// A measurement costs a system call.
+const UNMEASURED_BYTES_MAX: usize = 16 << 10;
 
 const VERSION: u8 = 1;
 const EXTENDED_VERSION: u8 = 2;

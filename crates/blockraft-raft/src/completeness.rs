@@ -107,8 +107,10 @@ impl<A: App> Running<A> {
     /// This member's regular report, or its response to the question of a process.
     pub(crate) fn store_messages(&self, answers: Option<(BootNonce, u64)>) -> Vec<Message> {
         let (status, report) = self.store_status();
+        let full_store = self.store.as_ref().filter(|_| report.as_ref().is_some_and(|report| report.health.is_full));
+        let volume = full_store.map(|store| Message::Volume { is_full: store.is_volume_full() });
         let condition = report.map(|report| Message::Store(report.condition()));
-        condition.into_iter().chain([Message::Blocks { status, answers }]).collect()
+        condition.into_iter().chain(volume).chain([Message::Blocks { status, answers }]).collect()
     }
 
     /// A block that was lost may have been found since, so a new question makes this member ask for it again.

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::io;
 
-use blockraft_table::KeyRange;
+use blockraft_table::{KeyRange, PageLimit, Table};
 
+use crate::rows::gaps::behind;
 use crate::rows::map::Map;
-use crate::rows::{Layer, Rows};
+use crate::rows::{Layer, ROW_BYTES, Rows};
 
 /// A key and its value.
 pub(crate) type Pair = (Vec<u8>, Vec<u8>);
@@ -19,14 +20,14 @@ pub(crate) struct Pairs {
 
 impl Rows {
     pub(crate) fn get(&self, map: Map, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
+        let table = self.table()?;
         let row = map.row(key);
-        self.recent.records.get(&row).map_or_else(|| self.get_older(&row), |value| Ok(value.clone()))
+        self.recent.records.get(&row).map_or_else(|| self.get_older(table, &row), |value| Ok(value.clone()))
     }
 
     /// The row without the changes of the recent layer.
-    fn get_older(&self, row: &[u8]) -> io::Result<Option<Vec<u8>>> {
-        self.check()?;
-        match (self.sealed.iter().rev().find_map(|layer| layer.records.get(row)), &self.table) {
+    fn get_older(&self, table: Option<&dyn Table>, row: &[u8]) -> io::Result<Option<Vec<u8>>> {
+        match (self.sealed.iter().rev().find_map(|layer| layer.records.get(row)), table) {
             (Some(value), _) => Ok(value.clone()),
             (None, Some(table)) => self.checked(table.get(row)),
             (None, None) => Ok(None),
@@ -34,14 +35,18 @@ impl Rows {
     }
 
     pub(crate) fn insert(&mut self, map: Map, key: &[u8], value: Vec<u8>) {
+        self.gaps.fill(|| map.row(key));
+        self.unmeasured_bytes += ROW_BYTES + key.len() + value.len();
         self.recent.replace_record(map.row(key), Some(Some(value)));
     }
 
     /// Leaves nothing for scans to skip, unless an older layer has the row.
     pub(crate) fn remove(&mut self, map: Map, key: &[u8]) -> io::Result<()> {
         let row = map.row(key);
+        let table = self.table()?;
         let hides_older =
-            !self.recent.records.contains_key(&row) && self.has_table() || self.get_older(&row)?.is_some();
+            !self.recent.records.contains_key(&row) && self.has_table() || self.get_older(table, &row)?.is_some();
+        self.unmeasured_bytes += ROW_BYTES + key.len();
         self.recent.replace_record(row, hides_older.then_some(None));
         Ok(())
     }
@@ -57,23 +62,27 @@ impl Rows {
         }
     }
 
-    /// About `limit` pairs from the key `first` on. Even an empty page may have a next one.
+    /// About `limit` pairs from the key `first` on, or fewer if they are large. Even an empty page may have a next one.
     pub(crate) fn pairs(&self, map: Map, first: &[u8], limit: usize) -> io::Result<Pairs> {
-        // Closed rows have lost their table, and would look complete without it.
-        self.check()?;
-        let start = map.row(first);
+        let table = self.table()?;
+        let limit = PageLimit { pairs: limit, bytes: PAGE_BYTES };
         let end = map.end();
+        let start = self.gaps.skip(map.row(first));
         let range = KeyRange { first: &start, end: &end };
-        let stored = self.table.as_ref().map(|table| self.checked(table.view().scan(range, limit))).transpose()?;
-        let mut sources = vec![Vec::from_iter(stored.into_iter().flatten().map(|(row, value)| (row, Some(value))))];
+        let stored = table.map(|table| self.checked(table.view().scan_page(range, limit))).transpose()?;
+        let mut sources = vec![Source::of(stored.into_iter().flatten().map(|(row, value)| (row, Some(value))), limit)];
         for layer in self.layers() {
-            let records = layer.records.range(start.clone()..end.clone()).take(limit);
-            sources.push(records.map(|(row, value)| (row.clone(), value.clone())).collect());
+            let records = layer.records.range(start.clone()..).take_while(|(row, _)| **row < end);
+            sources.push(Source::of(records.map(|(row, value)| (row.clone(), value.clone())), limit));
         }
-        let ends = sources.iter().filter(|rows| rows.len() == limit).filter_map(|rows| Some(&rows.last()?.0));
+        let ends = sources.iter().filter(|source| source.has_more).filter_map(|source| Some(&source.rows.last()?.0));
         let last = ends.min().cloned();
+        let rows = sources.into_iter().flat_map(|source| source.rows);
         let mut merged = BTreeMap::new();
-        merged.extend(sources.into_iter().flatten().filter(|(row, _)| last.as_ref().is_none_or(|last| row <= last)));
+        merged.extend(rows.filter(|(row, _)| last.as_ref().is_none_or(|last| row <= last)));
+        if let Some((last_removed, _)) = merged.iter().take_while(|(_, value)| value.is_none()).last() {
+            self.gaps.add(start, behind(last_removed));
+        }
         let prefix = map.row(&[]);
         let key_of = |row: &[u8]| row.strip_prefix(prefix.as_slice()).map(<[u8]>::to_vec);
         Ok(Pairs {
@@ -84,7 +93,28 @@ impl Rows {
 
     /// For a map that fits into memory.
     pub(crate) fn all_pairs(&self, map: Map) -> io::Result<Vec<Pair>> {
-        Ok(self.pairs(map, &[], usize::MAX)?.pairs)
+        scan(Vec::new(), |first, limit| self.pairs(map, first, limit)).collect()
+    }
+}
+
+/// What the table or one layer contributes to a page.
+struct Source {
+    rows: Vec<(Vec<u8>, Option<Vec<u8>>)>,
+    has_more: bool,
+}
+
+impl Source {
+    fn of(rows: impl Iterator<Item = (Vec<u8>, Option<Vec<u8>>)>, limit: PageLimit) -> Self {
+        let mut source = Self { rows: Vec::new(), has_more: false };
+        let mut bytes = 0;
+        for (row, value) in rows {
+            bytes += row.len() + value.as_ref().map_or(0, Vec::len);
+            source.rows.push((row, value));
+            if limit.is_reached(source.rows.len(), bytes) {
+                return Self { has_more: true, ..source };
+            }
+        }
+        source
     }
 }
 
@@ -115,7 +145,7 @@ pub(crate) fn scan(
         let page = read(&cursor.take()?, limit);
         limit = PAGE_PAIRS_MAX.min(2 * limit);
         Some(page.map(|Pairs { pairs, last }| {
-            cursor = last.map(|last| [last.as_slice(), &[0]].concat());
+            cursor = last.map(|last| behind(&last));
             pairs
         }))
     });
@@ -124,3 +154,5 @@ pub(crate) fn scan(
 
 const FIRST_PAGE_PAIRS: usize = 4;
 const PAGE_PAIRS_MAX: usize = 256;
+/// For the table, and for each layer.
+const PAGE_BYTES: usize = 1 << 20;

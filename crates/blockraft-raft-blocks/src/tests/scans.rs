@@ -1,0 +1,130 @@
+//! What scans of the rows return, and what they cost.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use blockraft_raft::App;
+use blockraft_table::MemoryTable;
+use blockraft_testkit::rand::rngs::StdRng;
+use blockraft_testkit::rand::{RngExt, SeedableRng};
+
+use crate::key::Key;
+use crate::replica::paged;
+use crate::rows::map::Map;
+use crate::rows::records::{Pair, scan};
+use crate::rows::{Rows, Set};
+use crate::tests::lists::CountingTable;
+use crate::tests::store::{Cids, Store};
+
+pub(super) fn save(rows: &mut Rows) -> std::io::Result<()> {
+    rows.seal(true);
+    let sealed = rows.sealed_rows().unwrap();
+    rows.writer()(&sealed).map(|()| rows.forget(&sealed))
+}
+
+pub(super) fn entries(rows: &Rows, first: &[u8]) -> impl Iterator<Item = Pair> {
+    scan(first.to_vec(), |first, limit| rows.pairs(Map::Entries, first, limit)).map(Result::unwrap)
+}
+
+fn keys(rows: &Rows, after: &[u8]) -> impl Iterator<Item = Vec<u8>> {
+    paged(Some(Key::new(after)), |after| rows.page(Set::Listed, after, 4)).map(|key| key.unwrap().as_bytes().to_vec())
+}
+
+/// Changes an entry and a block of the same name.
+fn change(rows: &mut Rows, key: &[u8], is_present: bool) {
+    rows.set(Set::Listed, &Key::new(key), is_present).unwrap();
+    if is_present {
+        rows.insert(Map::Entries, key, key.to_vec());
+    } else {
+        rows.remove(Map::Entries, key).unwrap();
+    }
+}
+
+#[test]
+pub(super) fn every_reader_of_a_closed_list_fails() {
+    let mut rows = Rows::open(Arc::new(MemoryTable::new()), 0).unwrap();
+    change(&mut rows, b"saved", true);
+    save(&mut rows).unwrap();
+    change(&mut rows, b"recent", true);
+    rows.close();
+    for set in [Set::Listed, Set::Missing] {
+        assert!(rows.page(set, None, 10).is_err() && rows.contains(set, &Key::new(b"saved")).is_err());
+    }
+    assert!(rows.get(Map::Entries, b"saved").is_err() && rows.get(Map::Entries, b"recent").is_err());
+    assert!(rows.pairs(Map::Entries, &[], 10).is_err() && rows.all_pairs(Map::Requests).is_err());
+}
+
+#[test]
+fn a_closed_list_is_still_a_database_whose_sync_fails() {
+    let mut blocks = Cids::on_disk(Store::default(), MemoryTable::new()).unwrap();
+    blocks.0.copies.write().rows_mut().close();
+    assert!(blocks.database().unwrap().sync().is_err());
+}
+
+#[test]
+pub(super) fn draining_queues_reads_a_few_rows_for_each_key() {
+    const JOBS: u16 = 400;
+    let job = |queue: u8, number: u16| [&[queue][..], &number.to_be_bytes()].concat();
+    let table = CountingTable::default();
+    let mut rows = Rows::open(Arc::new(table.clone()), 0).unwrap();
+    for (queue, number) in (0..2).flat_map(|queue| (1..=JOBS).map(move |number| (queue, number))) {
+        change(&mut rows, &job(queue, number), true);
+    }
+    save(&mut rows).unwrap();
+    table.take_count();
+    for number in 1..=JOBS {
+        for queue in 0..2 {
+            change(&mut rows, &job(queue, JOBS + number), true);
+            // An urgent job enters among the removed ones.
+            change(&mut rows, &job(queue, number / 2), true);
+            for expected in [job(queue, number / 2), job(queue, number)] {
+                assert_eq!(entries(&rows, &[queue]).next().unwrap().0, expected);
+                assert_eq!(keys(&rows, &[queue]).next().unwrap(), expected);
+                change(&mut rows, &expected, false);
+            }
+        }
+        if number % 150 == 0 {
+            rows.seal(true);
+        }
+    }
+    let read = table.take_count();
+    assert!(read < 2 * 50 * usize::from(JOBS), "{read} rows");
+}
+
+#[test]
+pub(super) fn scans_are_those_of_a_plain_map_whatever_was_removed() {
+    let mut chance = StdRng::seed_from_u64(1);
+    let mut rows = Rows::open(Arc::new(MemoryTable::new()), 0).unwrap();
+    let mut plain = BTreeSet::new();
+    for step in 0..4_000 {
+        // Such keys are often direct neighbours.
+        let key = Vec::from_iter((0..chance.random_range(1..5)).map(|_| chance.random_range(0..3_u8)));
+        let is_present = chance.random_bool(if step % 400 < 100 { 0.9 } else { 0.2 });
+        change(&mut rows, &key, is_present);
+        assert!(if is_present { plain.replace(key.clone()) } else { plain.take(&key) }.is_none_or(|old| old == key));
+        let first = &key[..chance.random_range(0..=key.len())];
+        let expected = || plain.range(first.to_vec()..).cloned();
+        assert!(entries(&rows, first).map(|(key, _)| key).eq(expected()));
+        assert!(keys(&rows, first).eq(expected().filter(|key| key != first)));
+        match step % 400 {
+            100 => save(&mut rows).unwrap(),
+            200 | 300 => rows.seal(true),
+            _ => {}
+        }
+    }
+}
+
+#[test]
+pub(super) fn a_page_of_large_values_is_short() {
+    // This table has only the default `scan_page`.
+    let mut rows = Rows::open(Arc::new(CountingTable::default()), 0).unwrap();
+    let expected = BTreeMap::from_iter((0..12).map(|key| (vec![key], vec![key; 600 << 10])));
+    for (key, value) in &expected {
+        rows.insert(Map::Entries, key, value.clone());
+    }
+    for _in_a_layer_and_in_the_table in 0..2 {
+        assert_eq!(rows.pairs(Map::Entries, &[], 256).unwrap().pairs.len(), 2);
+        assert!(entries(&rows, &[]).eq(expected.clone()));
+        save(&mut rows).unwrap();
+    }
+}

@@ -1,0 +1,55 @@
+//! Watches the volume of a list on disk, whose free space also changes without any command.
+
+use core::time::Duration;
+use std::io;
+use std::sync::Arc;
+
+use blockraft_raft::Peers;
+use tokio::time::sleep;
+use tracing::{info, warn};
+
+use crate::backend::Backend;
+use crate::replica::{Replica, needs_restart};
+
+/// Returns only if the state can't be saved.
+pub(crate) async fn watch<B: Backend>(replica: Arc<Replica<B>>, peers: Arc<Peers>) -> io::Error {
+    let gauge = Arc::clone(&replica.copies.read().list().rows.gauge);
+    if !gauge.is_known() {
+        return core::future::pending().await;
+    }
+    let mut was_full = false;
+    loop {
+        if was_full != gauge.is_full() {
+            was_full = !was_full;
+            if was_full {
+                warn!("state_volume_full");
+            } else {
+                info!("state_volume_has_space");
+            }
+            peers.announce(true);
+        }
+        let has_unsaved_rows = match replica.spawn(|replica| Ok(measure(replica))).await {
+            Ok(has_unsaved_rows) => has_unsaved_rows,
+            Err(error) => return error,
+        };
+        // Removals free no space until they are saved.
+        if gauge.is_full()
+            && has_unsaved_rows
+            && let Err(error) = peers.save_state().await
+        {
+            return needs_restart(error);
+        }
+        sleep(INTERVAL).await;
+    }
+}
+
+/// Returns whether there are unsaved rows.
+fn measure<B: Backend>(replica: &Replica<B>) -> bool {
+    let measure = replica.copies.read().list().rows.measurer();
+    measure();
+    let copies = replica.copies.read();
+    copies.list().rows.judge_space();
+    copies.list().rows.recent_rows() > 0
+}
+
+const INTERVAL: Duration = Duration::from_secs(1);
