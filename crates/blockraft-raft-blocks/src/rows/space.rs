@@ -74,9 +74,9 @@ impl Gauge {
         self.is_full.store(is_log_short || surplus(space) <= unsaved.cost(space) + margin, Ordering::Relaxed);
     }
 
-    /// Layers shrink with the free space, so that all that can wait for the table fit together.
+    /// Layers shrink with the free space, so that those which wait for a slow table take only a small part of it.
     pub(crate) fn is_layer_full(&self, layer: Unsaved) -> bool {
-        self.space.lock().is_some_and(|space| layer.cost(&space) >= LAYER_COST_MIN.max(surplus(&space) / 8))
+        self.space.lock().is_some_and(|space| layer.cost(&space) >= LAYER_COST_MIN.max(surplus(&space) / 32))
     }
 
     /// Whether to save `batch` through a journal. One that can't be finished is never begun, since it would prevent a start.
