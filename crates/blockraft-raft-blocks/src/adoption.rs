@@ -3,6 +3,9 @@
 //! A listed block that its only holder can't send would keep all members incomplete, and deleting it would erase its file. So
 //! each new block is read before it is listed. A file whose block was deleted is left alone, and a delete that comes between
 //! that check and the log entry makes the adoption [void](crate::recent_deletes).
+//!
+//! A store that is keyed by multihash lists its files under raw CIDs, whatever their codec. Such a file is adopted by its multihash,
+//! so that every CID finds it.
 
 pub(crate) mod outcome;
 
@@ -23,6 +26,7 @@ use crate::cid_command::{CidCommand, RAW, check_hash_function};
 use crate::cid_store::CidStore;
 use crate::error::BlockError;
 use crate::exchange::BLOCK_BYTES_MAX;
+use crate::list::Rules;
 use crate::log_entries::{append, in_entries};
 use crate::recent_deletes::RecentDeletes;
 use crate::replica::Replica;
@@ -53,10 +57,19 @@ struct Adoption<'a, A: BlockApp> {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Standing {
     New,
-    /// It is replicated already, or was deleted.
+    /// `BlockNode` holds it already, or it was deleted.
     Settled,
     /// It is settled under another CID, which counts if the store has one file for both.
     Aliased,
+    /// `BlockNode` holds this raw CID. That settles it, unless other CIDs should find the file too.
+    HeldAsRaw,
+}
+
+/// Which CIDs find an adopted block.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Scope {
+    Cid,
+    Multihash,
 }
 
 impl<'a, A: BlockApp> Adoption<'a, A> {
@@ -98,7 +111,10 @@ impl<'a, A: BlockApp> Adoption<'a, A> {
     /// Lists one entry's blocks, and repeats that for those whose adoption was void.
     async fn list(&self, cids: Vec<Cid>, start: u64) -> Result<usize, BlockError> {
         let (_, new) = self.unsettled(cids, start).await?;
-        let checks = stream::iter(new).map(|(cid, _)| self.check_block(cid));
+        let check = |(cid, standing)| async move {
+            if standing == Standing::HeldAsRaw { Ok(cid) } else { self.check_block(cid).await }
+        };
+        let checks = stream::iter(new).map(check);
         let results: Vec<io::Result<Cid>> = checks.buffered(READS_MAX).collect().await;
         let mut cids =
             Vec::from_iter(results.into_iter().filter_map(|it| it.map_err(|why| self.skipped.add(why)).ok()));
@@ -106,10 +122,20 @@ impl<'a, A: BlockApp> Adoption<'a, A> {
         for _ in 0..ATTEMPTS_MAX {
             let (mark, new) = self.unsettled(cids, start).await?;
             let present = self.present(new).await?;
-            let commands = present.iter().map(|cid| CidCommand::adopt(*cid, Some(mark)));
+            if present.iter().any(|(_, scope)| *scope == Scope::Multihash) {
+                check_multihash_support(self.replica.copies.read().list().rules())?;
+            }
+            let commands = present.iter().map(|(cid, scope)| match scope {
+                Scope::Cid => CidCommand::adopt(*cid, Some(mark)),
+                Scope::Multihash => CidCommand::adopt_multihash(*cid, mark),
+            });
             let replies = append(self.node, commands.collect()).await?;
             added += replies.iter().filter(|is_added| **is_added).count();
-            cids = present.into_iter().zip(replies).filter_map(|(cid, is_added)| (!is_added).then_some(cid)).collect();
+            cids = present
+                .into_iter()
+                .zip(replies)
+                .filter_map(|((cid, _), is_added)| (!is_added).then_some(cid))
+                .collect();
             if cids.is_empty() {
                 return Ok(added);
             }
@@ -147,7 +173,7 @@ impl<'a, A: BlockApp> Adoption<'a, A> {
     }
 
     /// Keeps the blocks that have a file of their own in the store, and reports those that have none.
-    async fn present(&self, blocks: Vec<(Cid, Standing)>) -> io::Result<Vec<Cid>> {
+    async fn present(&self, blocks: Vec<(Cid, Standing)>) -> io::Result<Vec<(Cid, Scope)>> {
         let check = move |replica: &Replica<CidBackend<A::Store>>| {
             let found: Vec<_> = replica.wait(replica.store.has_each(blocks.iter().map(|(cid, _)| *cid)).collect());
             let each = blocks.into_iter().zip(found);
@@ -177,20 +203,35 @@ fn mark<S: CidStore>(blocks: &CidBlocks<S>) -> u64 {
     blocks.0.copies.read().list().rules().recent_deletes.as_ref().map_or(0, RecentDeletes::mark)
 }
 
+/// Members of release 0.7.0 can't decode an adoption by multihash, and with any other, only the raw CID would find the block.
+pub(crate) fn check_multihash_support(rules: &Rules) -> io::Result<()> {
+    let text = "this store doesn't record codecs, and a member may still run release 0.7.0: upgrade and start all members, and \
+                repeat the call; or call `ignore_codecs` first";
+    rules.holds.map(drop).ok_or_else(|| io::Error::new(io::ErrorKind::Unsupported, text))
+}
+
 fn standing<S: CidStore>(blocks: &CidBlocks<S>, cid: &Cid, start: u64) -> io::Result<Standing> {
-    if blocks.has(cid) {
+    if blocks.is_inline(cid) {
         return Ok(Standing::Settled);
     }
     let key = key(cid);
     let copies = blocks.0.copies.read();
     let list = copies.list();
-    let deletes = list.rules().recent_deletes.as_ref();
-    if list.rows.contains(Set::Deleted, &key)? || deletes.is_some_and(|deletes| deletes.has_since(start, &key)) {
+    let rules = list.rules();
+    let related = list.related(&key)?;
+    // A store that is keyed by multihash lists all its files under raw CIDs. Any other CID is a name that the caller wants.
+    let is_raw = cid.codec() == RAW;
+    let is_deleted = !list.has(&key)? && list.rows.contains(Set::Deleted, &key)?;
+    let is_overtaken = rules.recent_deletes.as_ref().is_some_and(|deletes| deletes.has_since(start, &key));
+    if is_deleted || is_overtaken || is_raw && related.iter().any(|(_, holds)| holds.by_multihash) {
         return Ok(Standing::Settled);
     }
-    // A store that is keyed by multihash lists all its files under raw CIDs. Any other CID is a name that the caller wants.
+    if related.iter().any(|(listed, holds)| holds.by_cid && (*listed == key || rules.ignores_codecs)) {
+        let may_gain_cids = is_raw && rules.holds.is_some() && !rules.ignores_codecs;
+        return Ok(if may_gain_cids { Standing::HeldAsRaw } else { Standing::Settled });
+    }
     let is_aliased = match list.first_alias(Set::Listed, &key)? {
-        Some(_) => cid.codec() == RAW,
+        Some(_) => is_raw && rules.holds.is_none(),
         None => list.first_alias(Set::Deleted, &key)?.is_some(),
     };
     Ok(if is_aliased { Standing::Aliased } else { Standing::New })
@@ -202,21 +243,28 @@ fn check_present<S: CidStore>(
     cid: Cid,
     standing: Standing,
     found: io::Result<bool>,
-) -> io::Result<Option<Cid>> {
+) -> io::Result<Option<(Cid, Scope)>> {
     if !found.map_err(|error| about(&cid, &error))? {
         // The file of a deleted block may have gone since it was listed.
         let copies = replica.copies.read();
-        if copies.list().rules().recent_deletes.as_ref().is_some_and(|deletes| deletes.has_since(0, &key(&cid))) {
+        let deletes = copies.list().rules().recent_deletes.as_ref();
+        if standing == Standing::HeldAsRaw || deletes.is_some_and(|deletes| deletes.has_since(0, &key(&cid))) {
             return Ok(None);
         }
         return Err(invalid(format!("this member's store lacks block {cid}: adopt it at the member that has it")));
     }
-    if standing == Standing::New {
-        return Ok(Some(cid));
+    let may_lack_codec = cid.codec() == RAW && !replica.copies.read().list().rules().ignores_codecs;
+    if standing == Standing::New && !may_lack_codec {
+        return Ok(Some((cid, Scope::Cid)));
     }
     let probe = replica.store.has_each([Cid::new_v1(UNUSED_CODEC, *cid.hash())].into_iter());
     let is_shared = replica.wait(core::pin::pin!(probe).next()).transpose().map_err(|error| about(&cid, &error))?;
-    Ok((is_shared == Some(false)).then_some(cid))
+    let scope = match (standing, is_shared == Some(true)) {
+        (Standing::New | Standing::HeldAsRaw, true) => Some(Scope::Multihash),
+        (Standing::New | Standing::Aliased, false) => Some(Scope::Cid),
+        (Standing::Aliased, true) | (Standing::HeldAsRaw, false) | (Standing::Settled, _) => None,
+    };
+    Ok(scope.map(|scope| (cid, scope)))
 }
 
 /// The number of blocks that no member has, once this member has all others. An error if its store keeps it from getting there.

@@ -14,7 +14,8 @@ use crate::cid_store::CidStore;
 use crate::decode::decode_whole;
 use crate::key::Raw;
 
-/// A put or a delete for the store `S`. The reply is `true` if the command added or removed a block.
+/// A put or a delete for the store `S`. The reply is `true` if the command added or released the [hold](crate::BlockNode#holds) of
+/// `BlockNode` on a block.
 ///
 /// Only a put with the right bytes can be constructed, serialised or applied. Deserialising one doesn't verify it, since
 /// members verify many blocks at once. The serde form is meant for binary formats that lend their bytes, such as the
@@ -35,6 +36,10 @@ pub(crate) enum Action {
     /// Only entries from when a member ran release 0.6 have none.
     Adopt {
         mark: Option<u64>,
+    },
+    /// Adopts a file that its store has for every CID with the multihash. It needs protocol 2.
+    AdoptMultihash {
+        mark: u64,
     },
     /// The CID has no meaning.
     IgnoreCodecs,
@@ -71,7 +76,7 @@ impl<S: CidStore> CidCommand<S> {
         Self::new(cid, Action::Put(bytes))
     }
 
-    /// Deletes a replicated block on every member.
+    /// Deletes a replicated block on every member, unless a [`StateLogic`](crate::StateLogic) holds it.
     #[must_use]
     pub const fn delete(cid: Cid) -> Self {
         Self::new(cid, Action::Delete)
@@ -79,6 +84,10 @@ impl<S: CidStore> CidCommand<S> {
 
     pub(crate) const fn adopt(cid: Cid, mark: Option<u64>) -> Self {
         Self::new(cid, Action::Adopt { mark })
+    }
+
+    pub(crate) const fn adopt_multihash(cid: Cid, mark: u64) -> Self {
+        Self::new(cid, Action::AdoptMultihash { mark })
     }
 
     pub(crate) fn ignore_codecs() -> Self {
@@ -93,6 +102,9 @@ impl<S: CidStore> CidCommand<S> {
             (ADOPTION_FORMAT, None) => Some(Action::Adopt { mark: None }),
             (MARKED_ADOPTION_FORMAT, Some(mark)) => {
                 mark.try_into().ok().map(|mark| Action::Adopt { mark: Some(u64::from_le_bytes(mark)) })
+            }
+            (MULTIHASH_ADOPTION_FORMAT, Some(mark)) => {
+                mark.try_into().ok().map(|mark| Action::AdoptMultihash { mark: u64::from_le_bytes(mark) })
             }
             (IGNORE_CODECS_FORMAT, None) => Some(Action::IgnoreCodecs),
             _ => None,
@@ -187,6 +199,10 @@ impl<S: CidStore> Serialize for CidCommand<S> {
                 mark_bytes = mark.to_le_bytes();
                 (MARKED_ADOPTION_FORMAT, Some(mark_bytes.as_slice()))
             }
+            Action::AdoptMultihash { mark } => {
+                mark_bytes = mark.to_le_bytes();
+                (MULTIHASH_ADOPTION_FORMAT, Some(mark_bytes.as_slice()))
+            }
             Action::IgnoreCodecs => (IGNORE_CODECS_FORMAT, None),
         };
         (format, Raw(&self.cid.to_bytes()), bytes.map(Raw)).serialize(serializer)
@@ -212,6 +228,7 @@ impl<S> fmt::Debug for CidCommand<S> {
             Action::Put(bytes) => write!(f, "Put({}, {} bytes)", self.cid, bytes.len()),
             Action::Delete => write!(f, "Delete({})", self.cid),
             Action::Adopt { .. } => write!(f, "Adopt({})", self.cid),
+            Action::AdoptMultihash { .. } => write!(f, "AdoptMultihash({})", self.cid),
             Action::IgnoreCodecs => write!(f, "IgnoreCodecs"),
         }
     }
@@ -222,6 +239,8 @@ const FORMAT: u8 = 64;
 const ADOPTION_FORMAT: u8 = 65;
 const MARKED_ADOPTION_FORMAT: u8 = 66;
 const IGNORE_CODECS_FORMAT: u8 = 67;
+/// The commands of a `StateLogic` have the number in between.
+const MULTIHASH_ADOPTION_FORMAT: u8 = 69;
 
 pub(crate) const IDENTITY: u64 = 0;
 pub(crate) const RAW: u64 = 0x55;

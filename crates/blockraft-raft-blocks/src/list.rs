@@ -1,14 +1,16 @@
-//! The replicated state: which blocks are listed, under which rules, and the application's [`entries`]. Snapshots read frozen views of it.
+//! The replicated state: the listed blocks, their [`holders`], the rules, and the application's [`entries`]. Snapshots read frozen views of it.
 //!
 //! A store has no transactions, so its own listing can't serve as the state.
 
 mod entries;
+pub(crate) mod holders;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
 use serde::{Deserialize, Serialize};
 
+use crate::holds::HoldRules;
 use crate::key::Key;
 use crate::recent_deletes::RecentDeletes;
 use crate::rows::map::Map;
@@ -22,6 +24,8 @@ pub(crate) struct List {
     /// What precedes the multihash in the keys that were listed or deleted since the start.
     prefixes: BTreeSet<Vec<u8>>,
     has_had_entries: bool,
+    /// Saves a plain group the lookups of records.
+    has_had_holds: bool,
     /// The frozen views by number.
     views: BTreeMap<u64, View>,
     next_view: u64,
@@ -30,6 +34,7 @@ pub(crate) struct List {
 struct View {
     needs_blocks: bool,
     has_replaced_entries: bool,
+    has_replaced_holds: bool,
 }
 
 /// The state beside the keys.
@@ -39,6 +44,37 @@ pub(crate) struct Rules {
     pub(crate) ignores_codecs: bool,
     /// `None` until the first adoption.
     pub(crate) recent_deletes: Option<RecentDeletes>,
+    /// `None` until the group has protocol 2.
+    #[serde(skip)]
+    pub(crate) holds: Option<HoldRules>,
+}
+
+impl Rules {
+    pub(crate) fn has_adopted_multihashes(&self) -> bool {
+        self.holds.is_some_and(|rules| rules.has_adopted_multihashes)
+    }
+
+    /// Whether a CID may find a block that is listed under another one. An inline CID then needs no block.
+    pub(crate) fn looks_up_multihashes(&self) -> bool {
+        self.ignores_codecs || self.has_adopted_multihashes()
+    }
+
+    fn encode(&self) -> io::Result<Vec<u8>> {
+        let row = match self.holds {
+            Some(holds) => postcard::to_vec(&(RULES_WITH_HOLDS, self, holds)),
+            None => postcard::to_vec(self),
+        };
+        row.map_err(io::Error::other)
+    }
+
+    fn decode(row: &[u8]) -> io::Result<Self> {
+        let rules = match row.strip_prefix(&[RULES_WITH_HOLDS]) {
+            Some(rest) => postcard::from_bytes(rest).map(|(rules, holds)| Self { holds: Some(holds), ..rules }),
+            None => postcard::from_bytes(row),
+        };
+        let text = |error| format!("the block list is damaged, or a newer release wrote it: {error}");
+        rules.map_err(|error| io::Error::new(io::ErrorKind::InvalidData, text(error)))
+    }
 }
 
 impl List {
@@ -49,6 +85,7 @@ impl List {
             has_unsealed_rules: false,
             prefixes: BTreeSet::new(),
             has_had_entries: false,
+            has_had_holds: false,
             views: BTreeMap::new(),
             next_view: 0,
         }
@@ -57,9 +94,9 @@ impl List {
     /// Reads the rules of a stored list, and finds its prefixes with one lookup for each.
     pub(crate) fn load(&mut self) -> io::Result<()> {
         if let Some(bytes) = self.rows.get(Map::Rules, &[])? {
-            self.rules =
-                postcard::from_bytes(&bytes).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
+            self.rules = Rules::decode(&bytes)?;
         }
+        self.has_had_holds = self.has_any(Map::Holds)?;
         self.has_had_entries = !self.rows.pairs(Map::Entries, &[], 1)?.pairs.is_empty();
         for set in [Set::Listed, Set::Deleted] {
             let mut after = None;
@@ -90,8 +127,8 @@ impl List {
         self.rows.contains(Set::Listed, key)
     }
 
-    /// The listed key of the block that a caller means by `key`.
-    pub(crate) fn find(&self, key: &Key) -> io::Result<Option<Key>> {
+    /// The listed key that a put of `key` refers to. Unlike [`find`](Self::find), it is never the adopted file of another CID.
+    pub(crate) fn find_own(&self, key: &Key) -> io::Result<Option<Key>> {
         if self.has(key)? {
             return Ok(Some(key.clone()));
         }
@@ -145,7 +182,8 @@ impl List {
     /// Freezes the list at no cost, and returns the number of the view.
     pub(crate) fn freeze(&mut self, needs_blocks: bool) -> u64 {
         self.next_view += 1;
-        self.views.insert(self.next_view, View { needs_blocks, has_replaced_entries: false });
+        self.views
+            .insert(self.next_view, View { needs_blocks, has_replaced_entries: false, has_replaced_holds: false });
         self.next_view
     }
 
@@ -155,6 +193,9 @@ impl List {
         let Some(released) = self.views.remove(&view) else { return false };
         if released.has_replaced_entries {
             self.rows.drop_map(Map::Replaced(view));
+        }
+        if released.has_replaced_holds {
+            self.rows.drop_map(Map::ReplacedHolds(view));
         }
         released.needs_blocks
     }
@@ -173,10 +214,13 @@ impl List {
     /// Ends the recent layer of rows, if there is a table for it.
     pub(crate) fn seal(&mut self) -> io::Result<()> {
         if self.rows.has_table() && core::mem::take(&mut self.has_unsealed_rules) {
-            let rules = postcard::to_vec(&self.rules).map_err(io::Error::other)?;
+            let rules = self.rules.encode()?;
             self.rows.insert(Map::Rules, &[], rules);
         }
         self.rows.seal(self.has_had_entries || self.rules != Rules::default());
         Ok(())
     }
 }
+
+/// The first byte of the row of the rules, once holds are recorded. Release 0.7.0 expects a `bool` there, and so refuses the table.
+const RULES_WITH_HOLDS: u8 = 2;

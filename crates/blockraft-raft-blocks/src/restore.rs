@@ -8,22 +8,29 @@ use std::sync::Arc;
 use blockraft_raft::SnapshotReader;
 
 use crate::backend::{Backend, Effect, PAGE_KEYS};
+use crate::copies::Copies;
 use crate::key::Key;
 use crate::replica::Replica;
 use crate::rows::Set;
 use crate::rows::map::Map;
 use crate::rows::records::{Pair, scan};
 use crate::snapshot::sections::Sections;
-use crate::snapshot::{Format, entries};
+use crate::snapshot::{Format, entries, holds};
 
 impl<B: Backend> Replica<B> {
     pub(crate) fn restore(self: &Arc<Self>, mut snapshot: SnapshotReader<'_>) -> io::Result<()> {
         let (sections, mut start) = Sections::<B>::read(&mut snapshot)?;
         if start == entries::START {
-            self.replace_entries(entries::read(&mut snapshot))?;
+            self.replace_pairs(Map::Entries, Copies::set_entry, entries::read(&mut snapshot))?;
             start = snapshot.item()?;
         } else {
-            self.replace_entries(core::iter::empty())?;
+            self.replace_pairs(Map::Entries, Copies::set_entry, core::iter::empty())?;
+        }
+        if start == holds::START {
+            self.replace_pairs(Map::Holds, Copies::restore_holds, holds::read(&mut snapshot))?;
+            start = snapshot.item()?;
+        } else {
+            self.replace_pairs(Map::Holds, Copies::restore_holds, core::iter::empty())?;
         }
         let (format, count) = start;
         let Some(format) = Format::of::<B>(format) else {
@@ -59,13 +66,18 @@ impl<B: Backend> Replica<B> {
         self.keep_up(0)
     }
 
-    /// Changes only the entries that differ.
-    fn replace_entries(self: &Arc<Self>, new: impl Iterator<Item = io::Result<Pair>>) -> io::Result<()> {
+    /// Changes only the pairs of `map` that differ.
+    fn replace_pairs(
+        self: &Arc<Self>,
+        map: Map,
+        change: impl Fn(&mut Copies<B>, &[u8], Option<Vec<u8>>) -> io::Result<()>,
+        new: impl Iterator<Item = io::Result<Pair>>,
+    ) -> io::Result<()> {
         let set = |key: &[u8], value| {
-            self.copies.write().set_entry(key, value)?;
+            change(&mut self.copies.write(), key, value)?;
             self.limit_rows()
         };
-        let page = |first: &[u8], limit| self.copies.read().list().rows.pairs(Map::Entries, first, limit);
+        let page = |first: &[u8], limit| self.copies.read().list().rows.pairs(map, first, limit);
         // This reads ahead of the changes, so it never meets a new key.
         let mut old = scan(Vec::new(), page).fuse().peekable();
         for entry in new {

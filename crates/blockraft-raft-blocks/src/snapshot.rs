@@ -14,6 +14,7 @@
 //! continue, and blocks that are deleted meanwhile stay in the store until it ends.
 
 pub(crate) mod entries;
+pub(crate) mod holds;
 pub(crate) mod sections;
 
 use core::sync::atomic::{AtomicU64, Ordering};
@@ -127,6 +128,8 @@ impl<B: Backend> Frozen<B> {
         Sections::<B> { rules: self.rules.clone(), held: held.into_iter().map(B::put_command).collect() }.write(out)?;
         let page = |first: &[u8], limit| self.replica.copies.read().list().frozen_entries(self.view, first, limit);
         entries::write(scan(Vec::new(), page), out)?;
+        let page = |first: &[u8], limit| self.replica.copies.read().list().frozen_holds(self.view, first, limit);
+        holds::write(scan(Vec::new(), page), out)?;
         Snapshot::of_items([(format.number::<B>(), self.count)]).write_to(out)?;
         let mut written = 0;
         for keys in self.pages() {

@@ -9,6 +9,7 @@ use core::marker::PhantomData;
 use std::io;
 
 use blockraft_raft::{App, Database, ExternalData, LogIndex, Repairer, Snapshot, SnapshotReader};
+use cid::Cid;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -16,9 +17,10 @@ use self::command::Content;
 pub use self::command::{StateCommand, StateReply};
 pub use self::transaction::{AttachedBlock, State, Transaction};
 use crate::backend::Backend;
-use crate::cid_blocks::{CidBackend, CidBlocks};
+use crate::cid_blocks::{CidBackend, CidBlocks, key};
 use crate::cid_command::verify_all;
 use crate::cid_store::CidStore;
+use crate::holds::{Holder, Holders};
 use crate::replica::needs_restart;
 
 /// Your commands, and what they do to an ordered key-value state and to the blocks.
@@ -99,7 +101,8 @@ impl<S: CidStore> CidBlocks<S> {
     /// Adds the state and the commands of `L`. That state is kept wherever the list of blocks is, so with
     /// [`on_disk`](Self::on_disk) it may have any size.
     ///
-    /// An existing group can switch to it one member at a time. Its new commands are refused until all members have.
+    /// An existing group can switch to it one member at a time. Its new commands are refused until all members have. Its
+    /// blocks are [held](crate::BlockNode#holds) by `BlockNode`, so the logic can't delete them.
     #[must_use]
     pub const fn with_state<L: StateLogic>(self) -> BlocksWithState<L, S> {
         BlocksWithState { blocks: self, logic: PhantomData }
@@ -117,6 +120,19 @@ impl<L: StateLogic, S: CidStore> BlocksWithState<L, S> {
     #[must_use]
     pub const fn blocks(&self) -> &CidBlocks<S> {
         &self.blocks
+    }
+
+    /// Who [holds](crate::BlockNode#holds) a block under this CID; nobody, if it isn't replicated.
+    ///
+    /// `None` until the group records holders, which it does from the first write after no member can be running release 0.7.0.
+    #[must_use]
+    pub fn holders(&self, cid: &Cid) -> Option<Holders> {
+        let copies = self.blocks.0.copies.read();
+        let list = copies.list();
+        // If the list can't be read, the member discards this result, and stops.
+        let is_held = |holder| list.is_held(&key(cid), holder).ok();
+        list.rules().holds?;
+        Some(Holders { logic: is_held(Holder::Logic)?, block_node: is_held(Holder::BlockNode)? })
     }
 
     fn execute(&self, index: LogIndex, command: StateCommand<L::Command, S>) -> io::Result<StateReply<L::Reply>> {

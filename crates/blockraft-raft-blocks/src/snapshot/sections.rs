@@ -5,7 +5,9 @@
 //! | 32 | the group ignores codecs | nothing |
 //! | 33 | the recent deletes | the number of the first one, and so many fingerprints |
 //! | 34 | the held blocks, only in a local snapshot | so many puts |
-//! | 35 | the application's [entries](super::entries), after all other sections | its pairs |
+//! | 35 | the application's [entries](super::entries), after 36 | its pairs |
+//! | 36 | holds are recorded | the [`HoldRules`](crate::holds::HoldRules) |
+//! | 37 | the recorded [holds](super::holds), after all other sections | their keys and holds |
 //!
 //! A section is omitted if it has nothing to say.
 
@@ -31,6 +33,10 @@ impl<B: Backend> Sections<B> {
             write_start(RECENT_DELETES, fingerprints.len(), out)?;
             Snapshot::of_items([first].into_iter().chain(fingerprints)).write_to(out)?;
         }
+        if let Some(rules) = self.rules.holds {
+            write_start(HOLD_RULES, 0, out)?;
+            Snapshot::of_items([rules]).write_to(out)?;
+        }
         if !self.held.is_empty() {
             write_start(HELD, self.held.len(), out)?;
             Snapshot::of_items(self.held).write_to(out)?;
@@ -49,6 +55,7 @@ impl<B: Backend> Sections<B> {
                     let fingerprints = (0..count).map(|_| snapshot.item::<u64>()).collect::<io::Result<_>>()?;
                     sections.rules.recent_deletes = Some(RecentDeletes { first, fingerprints });
                 }
+                (HOLD_RULES, 0) => sections.rules.holds = Some(snapshot.item()?),
                 (HELD, count) => sections.held = (0..count).map(|_| snapshot.item()).collect::<io::Result<_>>()?,
                 list => return Ok((sections, list)),
             }
@@ -63,3 +70,4 @@ fn write_start(number: u8, count: usize, out: &mut dyn Write) -> io::Result<()> 
 const IGNORES_CODECS: u8 = 32;
 const RECENT_DELETES: u8 = 33;
 const HELD: u8 = 34;
+const HOLD_RULES: u8 = 36;

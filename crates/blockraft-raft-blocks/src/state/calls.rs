@@ -13,8 +13,8 @@ use crate::state::{BlocksWithState, StateCommand, StateLogic};
 
 /// Executes the commands of a [`StateLogic`] at any member of a group.
 ///
-/// Read with `node.read(|app| app.state().get(key))`. The calls of [`BlockNode`] work too, but bypass your logic: it doesn't
-/// see their puts, and can't stop their deletes.
+/// Read with `node.read(|app| app.state().get(key))`. The calls of [`BlockNode`] work too. They have [holds](BlockNode#holds)
+/// of their own, so they and your logic can't delete each other's blocks.
 pub trait StateNode<L: StateLogic>: BlockNode {
     /// Replicates `command`, and returns its reply. It takes effect at most once.
     ///

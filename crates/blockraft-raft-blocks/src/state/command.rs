@@ -175,7 +175,7 @@ impl<R> StateReply<R> {
         if let Outcome::Own(reply) = self.0 { Some(reply) } else { None }
     }
 
-    /// Whether the command was a [`CidCommand`] that added or removed a block.
+    /// Whether the command was a [`CidCommand`] that added or released its [hold](crate::BlockNode#holds) on a block.
     #[must_use]
     pub const fn has_changed_blocks(&self) -> bool {
         matches!(self.0, Outcome::Changed)

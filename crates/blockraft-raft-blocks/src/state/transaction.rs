@@ -14,6 +14,7 @@ use crate::backend::Effect;
 use crate::cid_blocks::{CidBlocks, key};
 use crate::cid_command::CidCommand;
 use crate::cid_store::CidStore;
+use crate::holds::Holder;
 use crate::rows::map::Map;
 use crate::rows::records::{Pairs, scan};
 
@@ -54,7 +55,7 @@ impl<'a> State<'a> {
         scan(first.as_ref().to_vec(), |first, limit| self.0.entries(first, limit)).map_while(Result::ok)
     }
 
-    /// Whether a block is replicated. That is the same on all members, whether or not their stores have it yet.
+    /// Whether a block is replicated, whoever holds it. That is the same on all members, whether or not their stores have it yet.
     #[must_use]
     pub fn has_block(&self, cid: &Cid) -> bool {
         self.0.has_block(cid)
@@ -90,14 +91,22 @@ impl<'a> Transaction<'a> {
         self.record(self.state.0.set_entry(key.as_ref(), None));
     }
 
-    /// Stores a block on every member. Returns whether it is new.
+    /// Stores a block on every member, and [holds](crate::BlockNode#holds) it until [`delete_block`](Self::delete_block). Returns
+    /// whether it is new to your logic.
     pub fn put_block(&mut self, AttachedBlock { cid, bytes }: AttachedBlock) -> bool {
         self.record(self.state.0.change_block(&cid, Effect::Put((cid, bytes))))
     }
 
-    /// Deletes a block on every member. Returns whether it was replicated.
+    /// As [`put_block`](Self::put_block), for a block that is replicated already, such as one that was put or adopted through
+    /// [`BlockNode`](crate::BlockNode). Returns whether it is replicated; otherwise nothing changes.
+    pub fn hold_block(&mut self, cid: &Cid) -> bool {
+        self.record(self.state.0.hold_block(cid))
+    }
+
+    /// Releases your logic's hold on a block, and returns whether it had one. The block is deleted on every member, unless
+    /// [`BlockNode`](crate::BlockNode) holds it too.
     ///
-    /// If the group [ignores codecs](crate::BlockNode::ignore_codecs), that deletes all CIDs with its multihash, so count
+    /// If the group [ignores codecs](crate::BlockNode::ignore_codecs), that releases all CIDs with its multihash, so count
     /// references by multihash there.
     pub fn delete_block(&mut self, cid: &Cid) -> bool {
         self.record(self.state.0.change_block(cid, Effect::Delete))
@@ -152,6 +161,7 @@ trait Access: Sync {
     fn entries(&self, first: &[u8], limit: usize) -> io::Result<Pairs>;
     fn set_entry(&self, key: &[u8], value: Option<Vec<u8>>) -> io::Result<()>;
     fn has_block(&self, cid: &Cid) -> bool;
+    fn hold_block(&self, cid: &Cid) -> io::Result<bool>;
     fn change_block(&self, cid: &Cid, effect: Effect<(Cid, Bytes)>) -> io::Result<bool>;
 }
 
@@ -172,8 +182,13 @@ impl<S: CidStore> Access for CidBlocks<S> {
         self.has(cid)
     }
 
+    fn hold_block(&self, cid: &Cid) -> io::Result<bool> {
+        let is_listed = self.0.copies.write().hold_for_logic(&key(cid))?;
+        Ok(is_listed || self.is_inline(cid))
+    }
+
     fn change_block(&self, cid: &Cid, effect: Effect<(Cid, Bytes)>) -> io::Result<bool> {
-        self.0.copies.write().apply(&key(cid), effect)
+        self.0.copies.write().apply_as(Holder::Logic, &key(cid), effect)
     }
 }
 

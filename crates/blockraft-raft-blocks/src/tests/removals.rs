@@ -132,7 +132,7 @@ pub(super) async fn a_group_that_ignores_codecs_has_one_block_for_all_cids_of_a_
         let inline = cid_with(RAW, b"\x00\x02hi");
         group[1].put_many([(raw(0), data(0))]).await.unwrap();
         soon(group[1].adopt(listing(&group, 1))).await.unwrap();
-        assert_eq!(group[2].get_many(&[cid(5), inline]).await.unwrap(), [None, None]);
+        assert_eq!(group[2].get(&Cid::new_v0(*cid(0).hash()).unwrap()).await.unwrap(), Some(data(0)));
 
         group[2].ignore_codecs().await.unwrap();
         group.catch_up().await;

@@ -45,8 +45,8 @@ async fn two_members_of_eb1c6fc1_adopt_a_block_and_ignore_codecs_and_the_third_f
     let network = Network::new();
     let start = |id| OnDisk::start_member(archive.path(), &network, &stores, id);
     let mut nodes = try_join_all([1, 2].map(start)).await.unwrap();
-    assert_eq!(nodes[0].adopt([Ok(raw)]).await.unwrap().added, 1);
     nodes[1].ignore_codecs().await.unwrap();
+    assert_eq!(nodes[0].adopt([Ok(raw)]).await.unwrap().added, 1);
 
     nodes.push(start(3).await.unwrap());
     assert_eq!(nodes[2].get(&cid_of(DAG_CBOR, &bytes)).await.unwrap(), Some(bytes));

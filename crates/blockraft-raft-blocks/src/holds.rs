@@ -1,0 +1,69 @@
+//! Who keeps a listed block from being deleted.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use crate::key::Key;
+
+/// Who holds a block. See [`BlocksWithState::holders`](crate::BlocksWithState::holders).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Holders {
+    /// The [`StateLogic`](crate::StateLogic) has put or held the block, and hasn't deleted it since.
+    pub logic: bool,
+    /// [`BlockNode`](crate::BlockNode) or a [`CidCommand`](crate::CidCommand) has put or adopted it, and hasn't deleted it since.
+    pub block_node: bool,
+}
+
+/// The two kinds of caller. Neither can release the hold of the other.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Holder {
+    BlockNode,
+    Logic,
+}
+
+/// The holds on one listed key. The key leaves the list with the last of them.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Holds {
+    /// `BlockNode` has put or adopted this very key.
+    pub(crate) by_cid: bool,
+    /// `BlockNode` has adopted a file whose codec is unknown, so every CID with the multihash finds this key.
+    pub(crate) by_multihash: bool,
+    /// The [prefixes](Key::split) of the CIDs under which the logic holds the key. One that isn't the key's own comes from a
+    /// hold on an adopted file.
+    pub(crate) logic: BTreeSet<Vec<u8>>,
+}
+
+impl Holds {
+    pub(crate) fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// Adds the hold of a caller that has named the block `key`.
+    pub(crate) fn add(&mut self, holder: Holder, key: &Key) {
+        match holder {
+            Holder::BlockNode => self.by_cid = true,
+            Holder::Logic => {
+                self.logic.insert(key.split().0.to_vec());
+            }
+        }
+    }
+}
+
+/// The part of the replicated rules that exists from protocol 2 on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct HoldRules {
+    /// Whether a logic may have put blocks before holds were recorded.
+    pub(crate) has_earlier_state: bool,
+    /// Whether any key has ever been held [by multihash](Holds::by_multihash).
+    pub(crate) has_adopted_multihashes: bool,
+}
+
+impl HoldRules {
+    /// The holds on a listed key without a record. So neither the switch to these rules nor a plain group's put writes one.
+    pub(crate) fn unrecorded(self, key: &Key) -> Holds {
+        let logic = self.has_earlier_state.then(|| key.split().0.to_vec());
+        Holds { by_cid: true, by_multihash: false, logic: logic.into_iter().collect() }
+    }
+}

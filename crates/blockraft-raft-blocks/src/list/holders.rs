@@ -1,0 +1,160 @@
+//! The records of the [`Holds`] on listed keys, which are saved and frozen together with the list.
+//!
+//! Until the group has protocol 2, nothing is recorded, and any caller's delete removes a key, as in release 0.7.0.
+
+use std::collections::BTreeMap;
+use std::io;
+
+use crate::holds::{HoldRules, Holder, Holds};
+use crate::key::Key;
+use crate::list::List;
+use crate::rows::Set;
+use crate::rows::map::Map;
+use crate::rows::records::{Pairs, scan};
+
+/// What a delete has done to the holds.
+#[derive(Default)]
+pub(crate) struct Release {
+    pub(crate) was_held: bool,
+    /// The keys that nobody holds any longer. The caller must remove them from the list.
+    pub(crate) unheld: Vec<Key>,
+}
+
+impl List {
+    /// Begins to record holds, unless the list does so already.
+    pub(crate) fn record_holds(&mut self) -> io::Result<()> {
+        if self.rules.holds.is_some() {
+            return Ok(());
+        }
+        // The application's type can't decide this, since members gain a logic one at a time.
+        let has_earlier_state = self.count() > 0 && self.has_any(Map::Entries)?;
+        self.rows.begin_change();
+        self.rules_mut().holds = Some(HoldRules { has_earlier_state, has_adopted_multihashes: false });
+        Ok(())
+    }
+
+    /// A single page may be empty although the map isn't, depending on the member's layers.
+    pub(super) fn has_any(&self, map: Map) -> io::Result<bool> {
+        let mut pairs = scan(Vec::new(), |first, limit| self.rows.pairs(map, first, limit));
+        Ok(pairs.next().transpose()?.is_some())
+    }
+
+    /// The listed key that a read of `key` finds.
+    pub(crate) fn find(&self, key: &Key) -> io::Result<Option<Key>> {
+        let own = self.find_own(key)?;
+        if own.is_some() || !self.rules.has_adopted_multihashes() {
+            return Ok(own);
+        }
+        let mut related = self.related(key)?.into_iter();
+        let found = related.find(|(_, holds)| holds.by_multihash || holds.logic.contains(key.split().0));
+        Ok(found.map(|(listed, _)| listed))
+    }
+
+    /// Whether a delete of `key` by `holder` would release anything.
+    pub(crate) fn is_held(&self, key: &Key, holder: Holder) -> io::Result<bool> {
+        Ok(self.related(key)?.iter().any(|(listed, holds)| self.without(listed, holds, key, holder) != *holds))
+    }
+
+    /// The holds on all listed keys that a command for `key` may concern.
+    pub(crate) fn related(&self, key: &Key) -> io::Result<Vec<(Key, Holds)>> {
+        let mut related = Vec::new();
+        let mut add = |alias: Key| {
+            if self.rows.contains(Set::Listed, &alias)? {
+                let holds = self.holds(&alias)?;
+                related.push((alias, holds));
+            }
+            Ok::<_, io::Error>(())
+        };
+        if self.rules.looks_up_multihashes() {
+            self.aliases(key).try_for_each(add)?;
+        } else {
+            add(key.clone())?;
+        }
+        Ok(related)
+    }
+
+    /// The holds on a listed key.
+    pub(crate) fn holds(&self, listed: &Key) -> io::Result<Holds> {
+        let Some(rules) = self.rules.holds else { return Ok(Holds { by_cid: true, ..Holds::default() }) };
+        let record = if self.has_had_holds { self.rows.get(Map::Holds, listed.as_bytes())? } else { None };
+        record.map_or_else(|| Ok(rules.unrecorded(listed)), |record| decode(&record))
+    }
+
+    /// Releases what `holder` holds under `key`.
+    pub(crate) fn release_holds(&mut self, key: &Key, holder: Holder) -> io::Result<Release> {
+        let mut release = Release::default();
+        for (listed, holds) in self.related(key)? {
+            let left = self.without(&listed, &holds, key, holder);
+            release.was_held |= left != holds;
+            self.change_holds(&listed, &holds, &left)?;
+            if left.is_empty() {
+                release.unheld.push(listed);
+            }
+        }
+        Ok(release)
+    }
+
+    /// What a delete of `key` by `holder` leaves of the `holds` on `listed`, which has the same multihash.
+    fn without(&self, listed: &Key, holds: &Holds, key: &Key, holder: Holder) -> Holds {
+        let mut left = holds.clone();
+        match holder {
+            _ if self.rules.holds.is_none() => left.by_cid = false,
+            Holder::BlockNode => {
+                left.by_cid &= listed != key && !self.rules.ignores_codecs;
+                left.by_multihash = false;
+            }
+            Holder::Logic => left.logic.retain(|prefix| prefix != key.split().0 && !self.rules.ignores_codecs),
+        }
+        left
+    }
+
+    /// Replaces the holds on a key. One that isn't listed has none.
+    pub(crate) fn change_holds(&mut self, key: &Key, earlier: &Holds, later: &Holds) -> io::Result<()> {
+        let Some(rules) = self.rules.holds else { return Ok(()) };
+        let unrecorded = rules.unrecorded(key);
+        let needs_record = |holds: &Holds| !holds.is_empty() && *holds != unrecorded;
+        if earlier == later || !needs_record(earlier) && !needs_record(later) {
+            return Ok(());
+        }
+        let record = needs_record(later).then(|| encode(later)).transpose()?;
+        self.set_hold_record(key.as_bytes(), record)
+    }
+
+    /// Inserts or replaces a record, or removes it for `None`.
+    pub(crate) fn set_hold_record(&mut self, key: &[u8], record: Option<Vec<u8>>) -> io::Result<()> {
+        self.rows.begin_change();
+        for (number, view) in &mut self.views {
+            if self.rows.get(Map::ReplacedHolds(*number), key)?.is_none() {
+                // No record is empty, so that value can stand for an absent one.
+                let earlier = self.rows.get(Map::Holds, key)?.unwrap_or_default();
+                self.rows.insert(Map::ReplacedHolds(*number), key, earlier);
+                view.has_replaced_holds = true;
+            }
+        }
+        let Some(record) = record else { return self.rows.remove(Map::Holds, key) };
+        self.has_had_holds = true;
+        self.rows.insert(Map::Holds, key, record);
+        Ok(())
+    }
+
+    /// A page of the records as they were when `view` was frozen.
+    pub(crate) fn frozen_holds(&self, view: u64, first: &[u8], limit: usize) -> io::Result<Pairs> {
+        let present = self.rows.pairs(Map::Holds, first, limit)?;
+        let replaced = self.rows.pairs(Map::ReplacedHolds(view), first, limit)?;
+        let last = present.last.into_iter().chain(replaced.last).min();
+        let mut records = BTreeMap::from_iter(present.pairs);
+        records.extend(replaced.pairs);
+        records.retain(|key, record| !record.is_empty() && last.as_ref().is_none_or(|last| key <= last));
+        Ok(Pairs { pairs: records.into_iter().collect(), last })
+    }
+}
+
+pub(crate) fn encode(holds: &Holds) -> io::Result<Vec<u8>> {
+    postcard::to_vec(holds).map_err(io::Error::other)
+}
+
+pub(crate) fn decode(record: &[u8]) -> io::Result<Holds> {
+    let holds = postcard::from_bytes::<Holds>(record).ok().filter(|holds| !holds.is_empty());
+    let text = "the record of a block's holders is damaged: replace this member, and keep its store";
+    holds.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, text))
+}

@@ -1,0 +1,41 @@
+//! The section of a snapshot with the recorded holds: an optional key with its holds for each, in ascending order, and then `None`.
+
+use std::io::{self, Write};
+
+use blockraft_raft::{Snapshot, SnapshotReader};
+
+use crate::holds::Holds;
+use crate::key::Key;
+use crate::list::holders::{decode, encode};
+use crate::rows::records::Pair;
+
+/// Writes nothing without records.
+pub(crate) fn write(records: impl Iterator<Item = io::Result<Pair>>, out: &mut dyn Write) -> io::Result<()> {
+    let mut records = records.peekable();
+    if records.peek().is_none() {
+        return Ok(());
+    }
+    Snapshot::of_items([START]).write_to(out)?;
+    for record in records {
+        let (key, record) = record?;
+        Snapshot::of_items([Some((Key::new(&key), decode(&record)?))]).write_to(out)?;
+    }
+    Snapshot::of_items([None::<(Key, Holds)>]).write_to(out)
+}
+
+/// Reads what follows [`START`]. The caller must stop at the first error.
+pub(crate) fn read(snapshot: &mut SnapshotReader<'_>) -> impl Iterator<Item = io::Result<Pair>> {
+    let mut last: Option<Key> = None;
+    let items = core::iter::from_fn(|| snapshot.item::<Option<(Key, Holds)>>().transpose());
+    items.map(move |item| {
+        let (key, holds) = item?;
+        let is_ascending = last.replace(key.clone()).is_none_or(|last| last < key);
+        if !is_ascending || holds.is_empty() {
+            return Err(io::Error::new(io::ErrorKind::InvalidData, "the snapshot's holds are empty or not sorted"));
+        }
+        Ok((key.as_bytes().to_vec(), encode(&holds)?))
+    })
+}
+
+/// The number of the section, and no count.
+pub(crate) const START: (u8, u64) = (37, 0);
