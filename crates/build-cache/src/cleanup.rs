@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use blockraft_raft_blocks::CidStore;
+use blockraft_raft_blocks::{BlockNode, CidStore};
 use tokio::time::{Instant, sleep};
 use tracing::info;
 
@@ -19,7 +19,12 @@ pub async fn run<S: CidStore>(cache: Arc<Cache<S>>, limit: u64) {
     let task = |_term| async {
         // A new leader gives every lease the full timeout, so a failover breaks no transfer.
         let mut first_seen = BTreeMap::new();
+        let mut has_released_chunks = false;
         loop {
+            if !has_released_chunks {
+                let released = release_earlier_chunks(&cache).await;
+                has_released_chunks = released.inspect_err(|error| info!(%error, "postponed_cleanup")).unwrap_or(false);
+            }
             if let Err(error) = clean_up(&cache, limit, &mut first_seen).await {
                 info!(%error, "postponed_cleanup");
                 first_seen.clear();
@@ -53,6 +58,25 @@ async fn clean_up<S: CidStore>(
     }
     Ok(())
 }
+
+/// Leaves the chunks from release 0.7.0 to the logic alone. The library can't know who put them, so `BlockNode` holds them too,
+/// and eviction wouldn't free their space. Returns false while the group doesn't record holders yet.
+async fn release_earlier_chunks<S: CidStore>(cache: &Cache<S>) -> Result<bool, Error> {
+    let mut after = None;
+    loop {
+        let page = cache.node.read_blocking(move |app| {
+            let cids = app.blocks().list(after).take(PAGE_CIDS);
+            cids.map(|cid| Some((cid, app.holders(&cid)?))).collect::<Option<Vec<_>>>()
+        });
+        let Some(page) = page.await? else { return Ok(false) };
+        let Some((last, _)) = page.last() else { return Ok(true) };
+        after = Some(*last);
+        let earlier = Vec::from_iter(page.iter().filter(|(_, holders)| holders.block_node).map(|(cid, _)| *cid));
+        cache.node.delete_many(earlier).await?;
+    }
+}
+
+const PAGE_CIDS: usize = 1000;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const LEASE_TIMEOUT: Duration = Duration::from_secs(60);
