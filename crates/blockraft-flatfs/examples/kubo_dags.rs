@@ -36,8 +36,6 @@ async fn main() -> Result<()> {
     let members = [&first, &second, &third];
     try_join_all(members.map(Member::wait_until_complete)).await?;
 
-    // Without this call, only the raw CIDs that `cids` lists would find the blocks.
-    first.node.ignore_codecs().await?;
     first.node.adopt(first.store.cids()).await?;
 
     let mut needed = HashSet::new();
@@ -46,7 +44,7 @@ async fn main() -> Result<()> {
     }
     let mut garbage = BTreeSet::new();
     for root in delete {
-        // CIDs with the same multihash are one block, whatever their version and codec.
+        // CIDs with the same multihash name one adopted block, whatever their version and codec.
         garbage.extend(walk_everywhere(members, root).await?.into_iter().filter(|cid| !needed.contains(cid.hash())));
     }
     third.node.delete_many(garbage.iter().copied()).await?;

@@ -4,7 +4,7 @@
 //!
 //! `BLOCKS_DIR`, such as the `blocks` directory of a stopped Kubo, is adopted in place, and only read. `OUT_DIR` must
 //! not exist, and gets two copies. Without arguments, the example replicates pieces of its own executable in a
-//! temporary directory.
+//! temporary directory. The group finds each adopted block under the CID that Kubo prints.
 //!
 //! `cargo run -p blockraft-flatfs --example replicate -- --files DIR MIB OUT_DIR`
 //!
