@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use blockraft_flatfs_layout::names::{LOST_AND_FOUND, SHARDING};
 use blockraft_flatfs_layout::sharding::{self, DEFAULT_SHARDING, Place, Sharding};
-use blockraft_platform::durable_file;
+use blockraft_platform::{DataPath, LockFile, durable_file};
 
 use crate::access::Access;
 use crate::file_system::FileSystem;
@@ -19,6 +19,9 @@ use crate::root::Root;
 #[derive(Debug)]
 pub(crate) struct Directory {
     pub(crate) path: PathBuf,
+    /// Dropped before `root`, so that the next holder of that lock finds this one free.
+    _lock_file: Option<LockFile>,
+    _data: DataPath,
     pub(crate) root: Root,
     pub(crate) sharding: Sharding,
     pub(crate) access: Access,
@@ -51,16 +54,18 @@ impl Directory {
         if access == Access::ReadWrite {
             fs::create_dir_all(&path)?;
         }
-        let root = Root::lock(&path, access).map_err(|error| match error {
-            TryLockError::WouldBlock => {
-                io::Error::new(ErrorKind::ResourceBusy, "the directory is already open, in this or another process")
-            }
-            TryLockError::Error(error) => error,
-        })?;
+        let root = Root::lock(&path, access).map_err(not_locked)?;
         let repo_locks = lock_repositories(&path, access)?;
-        let sharding = prepare(&path, access)?;
+        let sharding = read_sharding(&path, access)?;
+        // Only now, since a foreign directory must stay unchanged.
+        let lock_file = lock_other_machines_out(&path, access).map_err(not_locked)?;
+        if access == Access::ReadWrite {
+            found(fs::remove_dir_all(path.join(TEMPORARY)))?;
+        }
         let file_system = examine(&path, &root, sharding, access)?;
         Ok(Self {
+            _lock_file: lock_file,
+            _data: DataPath::mark(&path)?,
             path,
             root,
             sharding,
@@ -162,14 +167,32 @@ fn fill(mut file: File, bytes: &[u8], durability: Durability) -> io::Result<()> 
     }
 }
 
+/// Takes a lock that also works on NFS, unless [`Root`] has locked a file itself.
+fn lock_other_machines_out(path: &Path, access: Access) -> Result<Option<LockFile>, TryLockError> {
+    match (Root::LOCK_FILE, access) {
+        (Some(_), _) => Ok(None),
+        (None, Access::ReadWrite) => LockFile::exclusive(&path.join(LOCK)),
+        (None, Access::ReadOnly) => LockFile::shared(&path.join(LOCK)),
+    }
+}
+
+fn not_locked(error: TryLockError) -> io::Error {
+    match error {
+        TryLockError::WouldBlock => {
+            io::Error::new(ErrorKind::ResourceBusy, "the directory is already open, in this or another process")
+        }
+        TryLockError::Error(error) => error,
+    }
+}
+
 fn lock_repositories(path: &Path, access: Access) -> io::Result<Vec<RepoLock>> {
     // The two parents differ if `path` is a symbolic link.
     let parents = path.parent().map(Path::to_owned).into_iter().chain([path.join("..")]);
     parents.filter_map(|parent| RepoLock::acquire(&parent, access).transpose()).collect()
 }
 
-/// Reads or creates `SHARDING`, and deletes temporary files. An existing store needs no free space for this.
-fn prepare(path: &Path, access: Access) -> io::Result<Sharding> {
+/// Reads or creates `SHARDING`. An existing store needs no free space for this.
+fn read_sharding(path: &Path, access: Access) -> io::Result<Sharding> {
     if !path.join(SHARDING).try_exists()? {
         if access == Access::ReadOnly {
             let text = "the directory has no SHARDING file: use the `blocks` directory of a Kubo repository";
@@ -179,17 +202,10 @@ fn prepare(path: &Path, access: Access) -> io::Result<Sharding> {
     }
     let text = sharding::read(path)?;
     let text = String::from_utf8_lossy(&text);
-    let sharding = Sharding::parse(&text).ok_or_else(|| {
+    Sharding::parse(&text).ok_or_else(|| {
         let text = format!("SHARDING contains {:?}, which is not prefix/N, suffix/N or next-to-last/N", text.trim());
         io::Error::new(ErrorKind::InvalidData, text)
-    })?;
-    if access == Access::ReadOnly {
-        return Ok(sharding);
-    }
-    match fs::remove_dir_all(path.join(TEMPORARY)) {
-        Err(error) if error.kind() != ErrorKind::NotFound => Err(error),
-        _ => Ok(sharding),
-    }
+    })
 }
 
 /// Refuses a store in which a write or a flush would fail, and finds out how to flush it.
@@ -211,7 +227,7 @@ fn examine(path: &Path, root: &Root, sharding: Sharding, access: Access) -> io::
 fn create(path: &Path) -> io::Result<()> {
     for entry in fs::read_dir(path)? {
         let name = entry?.file_name();
-        if ![LOST_AND_FOUND, UNFINISHED].into_iter().chain(Root::LOCK_FILE).any(|allowed| name == allowed) {
+        if ![LOST_AND_FOUND, UNFINISHED, LOCK].into_iter().any(|allowed| name == allowed) {
             let text = "the directory is not empty and has no SHARDING file: use an empty directory, or the `blocks` \
                         directory of a Kubo repository";
             return Err(io::Error::new(ErrorKind::InvalidData, text));
@@ -234,5 +250,7 @@ pub(crate) fn not_a_file() -> io::Error {
 
 /// The largest block of any blockraft store. Kubo exchanges blocks of up to 2 MiB.
 pub(crate) const BLOCK_BYTES_MAX: u64 = 64 << 20;
+/// Listings skip hidden files, and Kubo skips every file beside the shard directories.
+const LOCK: &str = ".lock";
 const UNFINISHED: &str = "SHARDING.new";
 const DISK_USAGE: &str = "diskUsage.cache";

@@ -1,7 +1,8 @@
 //! Measures and sets aside disk space.
 
 use std::fs::{File, Metadata};
-use std::io::{self, Read};
+use std::hash::{BuildHasher, RandomState};
+use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::Path;
 
 /// A volume's size. A file system without a limit reports a total of 0, as Windows does for inodes.
@@ -68,7 +69,7 @@ pub fn allocated_bytes(file: &Metadata) -> u64 {
     file.len()
 }
 
-/// Makes an empty file take `bytes` of its volume.
+/// Makes an empty file take `bytes` of its volume, also if that compresses or deduplicates.
 ///
 /// # Errors
 /// Those of the file system. The file is then emptied again.
@@ -76,18 +77,57 @@ pub fn allocate(file: &File, bytes: u64) -> io::Result<()> {
     allocate_or_write(file, bytes, fallocate)
 }
 
-/// Some file systems lack `fallocate`, such as ext3 and NFS 3, and they disagree about the error.
-fn allocate_or_write(mut file: &File, bytes: u64, fallocate: fn(&File, u64) -> io::Result<()>) -> io::Result<()> {
-    let allocated = fallocate(file, bytes).or_else(|error| {
-        if matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) {
-            return Err(error);
-        }
-        io::copy(&mut io::repeat(0).take(bytes), &mut file)?;
-        // A network file system takes the space only now.
-        file.sync_data()
-    });
+/// Whether [`allocate`] has made the file take `bytes`. A file that can't be read doesn't count.
+#[must_use]
+pub fn is_allocated(path: &Path, bytes: u64) -> bool {
+    let check = || {
+        let mut file = File::open(path)?;
+        let metadata = file.metadata()?;
+        // ZFS counts written blocks only seconds later, and some network file systems never do.
+        io::Result::Ok(metadata.len() >= bytes && (has_blocks(&metadata, bytes) || ends_with_noise(&mut file)?))
+    };
+    check().unwrap_or(false)
+}
+
+/// Some file systems lack `fallocate`, such as ext3 and NFS 3, and they disagree about the error. On ZFS, it only makes a hole.
+fn allocate_or_write(file: &File, bytes: u64, fallocate: fn(&File, u64) -> io::Result<()>) -> io::Result<()> {
+    let allocated = match fallocate(file, bytes) {
+        Ok(()) if file.metadata().is_ok_and(|metadata| has_blocks(&metadata, bytes)) => Ok(()),
+        Err(error) if matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) => Err(error),
+        Ok(()) | Err(_) => write_noise(file, bytes),
+    };
     // A part of the space would be the last that a quota allows.
     allocated.inspect_err(|_| drop(file.set_len(0)))
+}
+
+/// Windows doesn't tell how far it has compressed a file.
+fn has_blocks(file: &Metadata, bytes: u64) -> bool {
+    cfg!(unix) && allocated_bytes(file) >= bytes
+}
+
+/// Writes random bytes, since a file system may store zeros as holes, and equal blocks once.
+fn write_noise(mut file: &File, bytes: u64) -> io::Result<()> {
+    const PIECE_BYTES: u64 = 256 << 10;
+    let random = RandomState::new();
+    let mut piece = Vec::new();
+    for start in (0..bytes).step_by(PIECE_BYTES as usize) {
+        let end = bytes.min(start + PIECE_BYTES);
+        piece.clear();
+        for offset in (start..end).step_by(size_of::<u64>()) {
+            piece.extend_from_slice(&random.hash_one(offset).to_le_bytes());
+        }
+        piece.truncate((end - start) as usize);
+        file.write_all(&piece)?;
+    }
+    // A network file system takes the space only now.
+    file.sync_data()
+}
+
+fn ends_with_noise(file: &mut File) -> io::Result<bool> {
+    let mut end = [0; 16];
+    file.seek(SeekFrom::End(-(end.len() as i64)))?;
+    file.read_exact(&mut end)?;
+    Ok(end != [0; 16])
 }
 
 #[cfg(any(target_os = "linux", target_os = "macos"))]
@@ -102,9 +142,22 @@ fn fallocate(_: &File, _: u64) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+    use std::fs;
     use std::io::ErrorKind;
 
-    use super::{Volume, allocate, allocate_or_write};
+    use super::{Volume, allocate, allocate_or_write, is_allocated};
+
+    #[test]
+    fn a_hole_from_fallocate_is_filled_with_bytes_that_never_repeat() {
+        let contents = [(); 2].map(|()| {
+            let file = tempfile::NamedTempFile::new().unwrap();
+            allocate_or_write(file.as_file(), 1 << 20, fs::File::set_len).unwrap();
+            assert!(is_allocated(file.path(), 1 << 20) && !is_allocated(file.path(), 2 << 20));
+            fs::read(file.path()).unwrap()
+        });
+        assert_eq!(BTreeSet::from_iter(contents.concat().chunks(16)).len(), (2 << 20) / 16);
+    }
 
     #[test]
     fn a_file_is_allocated_with_and_without_fallocate() {
@@ -118,7 +171,7 @@ mod tests {
     #[test]
     fn a_file_that_meets_a_quota_keeps_no_space() {
         let file = tempfile::tempfile().unwrap();
-        let partly = |file: &std::fs::File, _| file.set_len(7).and(Err(ErrorKind::QuotaExceeded.into()));
+        let partly = |file: &fs::File, _| file.set_len(7).and(Err(ErrorKind::QuotaExceeded.into()));
         assert_eq!(allocate_or_write(&file, 100_000, partly).unwrap_err().kind(), ErrorKind::QuotaExceeded);
         assert_eq!(file.metadata().unwrap().len(), 0);
     }

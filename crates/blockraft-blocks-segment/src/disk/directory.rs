@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
 
-use blockraft_platform::{FileExt, Volume, open_lock_file, sync_parent};
+use blockraft_platform::{DataPath, FileExt, Volume, open_lock_file, sync_parent};
 use parking_lot::Mutex;
 #[cfg(unix)]
 use rustix::buffer::spare_capacity;
@@ -24,6 +24,7 @@ pub struct DirectoryDisk {
     #[cfg(unix)]
     directory: File,
     lock: File,
+    _data: DataPath,
 }
 
 impl Drop for DirectoryDisk {
@@ -54,6 +55,7 @@ impl DirectoryDisk {
         // The directory itself must survive a power cut, or its segments are lost.
         sync_parent(&path)?;
         Ok(Self {
+            _data: DataPath::mark(&path)?,
             path,
             #[cfg(unix)]
             directory,

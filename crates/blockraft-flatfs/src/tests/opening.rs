@@ -47,6 +47,33 @@ fn a_read_only_store_changes_nothing() {
     assert!(directory.path().join(".temp/kept").exists());
 }
 
+/// On NFS, another machine sees only the lock of the file. Release 0.7.0 takes only that of the directory.
+#[cfg(unix)]
+#[test]
+fn the_lock_of_the_file_and_that_of_the_directory_each_keep_the_store_closed() {
+    let directory = tempfile::tempdir().unwrap();
+    for path in [directory.path().join(".lock"), directory.path().to_owned()] {
+        let store = Flatfs::open(&directory).unwrap();
+        assert_eq!(store.cids().count(), 0);
+        let other = fs::File::open(path).unwrap();
+        other.try_lock().unwrap_err();
+        drop(store);
+        other.try_lock().unwrap();
+        write(&directory, ".temp/of-the-holder", b"");
+        for refused in [Flatfs::open(&directory), Flatfs::open_read_only(&directory)] {
+            assert_eq!(refused.unwrap_err().kind(), ErrorKind::ResourceBusy);
+        }
+        assert!(directory.path().join(".temp/of-the-holder").exists());
+        other.unlock().unwrap();
+    }
+}
+
+#[test]
+fn an_open_store_is_no_place_for_a_backup() {
+    let (directory, _store) = new_store();
+    assert!(blockraft_platform::DataPath::containing(&directory.path().join("SHARDING")).unwrap().is_some());
+}
+
 #[test]
 fn a_new_volume_and_an_interrupted_creation_count_as_empty() {
     let directory = tempfile::tempdir().unwrap();

@@ -3,7 +3,7 @@
 use std::fs::{self, File};
 use std::path::Path;
 
-use blockraft_platform::{Volume, allocate, allocated_bytes};
+use blockraft_platform::{Volume, allocate, allocated_bytes, is_allocated};
 use tracing::warn;
 
 /// The free space of the volume, together with the space that the log in the directory `log` takes.
@@ -13,12 +13,12 @@ pub(crate) fn log_space(log: &Path) -> Option<u64> {
     Some(free_bytes(log)? + files.map(|file| allocated_bytes(&file)).sum::<u64>())
 }
 
-/// Creates the file `reserve` if there is ample space for it.
+/// Creates the file `reserve`, or refills one that takes no space, if there is ample space for it.
 ///
 /// A compaction writes before it frees anything, so a member on a full volume can recover only with space set aside.
 pub(crate) fn keep_reserve(reserve: &Path) {
-    let is_whole = fs::metadata(reserve).is_ok_and(|file| RESERVE_BYTES <= file.len());
-    if !is_whole && reserve.parent().and_then(free_bytes).is_some_and(|free| 4 * RESERVE_BYTES <= free) {
+    let is_intact = is_allocated(reserve, RESERVE_BYTES);
+    if !is_intact && reserve.parent().and_then(free_bytes).is_some_and(|free| free >= 4 * RESERVE_BYTES) {
         let _tried_again_later = File::create(reserve).and_then(|file| allocate(&file, RESERVE_BYTES));
     }
 }

@@ -1,0 +1,124 @@
+//! Knows which files and directories hold the data of this process, so that a backup replaces none of them.
+//!
+//! Whatever opens such data marks it here. A method of the store and table traits would miss every store behind a wrapper, and
+//! those of the other members in the process.
+
+use core::sync::atomic::{AtomicU64, Ordering};
+use std::collections::BTreeMap;
+use std::io;
+use std::path::{self, Path, PathBuf};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// Marks a file or a directory as data, until it is dropped.
+#[derive(Debug)]
+pub struct DataPath(u64);
+
+impl DataPath {
+    /// Marks an existing file, or an existing directory with all that is below it.
+    ///
+    /// # Errors
+    /// The path can't be resolved.
+    pub fn mark(path: &Path) -> io::Result<Self> {
+        Self::mark_entries(path, |_| true)
+    }
+
+    /// Marks those present and future entries of a directory whose name `is_data`, with all that is below them.
+    ///
+    /// # Errors
+    /// The path can't be resolved.
+    pub fn mark_entries(directory: &Path, is_data: fn(&str) -> bool) -> io::Result<Self> {
+        static NUMBERS: AtomicU64 = AtomicU64::new(0);
+        let mark = Mark { paths: resolve(directory)?, is_data };
+        let number = NUMBERS.fetch_add(1, Ordering::Relaxed);
+        marks().insert(number, mark);
+        Ok(Self(number))
+    }
+
+    /// The marked file or directory that contains `path`, which needn't exist.
+    ///
+    /// # Errors
+    /// The directory of `path` can't be resolved.
+    pub fn containing(path: &Path) -> io::Result<Option<PathBuf>> {
+        let paths = resolve(path)?;
+        Ok(marks().values().find_map(|mark| paths.iter().find_map(|path| mark.containing(path))))
+    }
+}
+
+impl Drop for DataPath {
+    fn drop(&mut self) {
+        marks().remove(&self.0);
+    }
+}
+
+struct Mark {
+    paths: Vec<PathBuf>,
+    is_data: fn(&str) -> bool,
+}
+
+impl Mark {
+    fn containing(&self, path: &Path) -> Option<PathBuf> {
+        let is_data = |rest: &Path| rest.iter().next().is_none_or(|name| (self.is_data)(&name.to_string_lossy()));
+        self.paths.iter().find(|marked| path.strip_prefix(marked).is_ok_and(is_data)).cloned()
+    }
+}
+
+fn marks() -> MutexGuard<'static, BTreeMap<u64, Mark>> {
+    static MARKS: Mutex<BTreeMap<u64, Mark>> = Mutex::new(BTreeMap::new());
+    MARKS.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// The directory entry that `path` names, and its target. They differ for a symbolic link, and replacing either loses the data.
+fn resolve(path: &Path) -> io::Result<Vec<PathBuf>> {
+    let path = path::absolute(path)?;
+    let entry = match path.parent().zip(path.file_name()) {
+        Some((directory, name)) => directory.canonicalize()?.join(name),
+        None => path.canonicalize()?,
+    };
+    Ok([entry].into_iter().chain(path.canonicalize()).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+    use std::path::Path;
+
+    use super::DataPath;
+
+    fn is_data(path: impl AsRef<Path>) -> bool {
+        DataPath::containing(path.as_ref()).unwrap().is_some()
+    }
+
+    #[test]
+    fn a_directory_is_data_with_all_below_it_until_its_mark_is_dropped() {
+        let root = tempfile::tempdir().unwrap();
+        let root = root.path();
+        fs::create_dir_all(root.join("data/inner")).unwrap();
+        let mark = DataPath::mark(&root.join("data/inner/..")).unwrap();
+        assert!(["data", "data/new", "data/inner/new", "data/../data/new"].iter().all(|path| is_data(root.join(path))));
+        assert!(!is_data(root.join("data.backup")) && !is_data(root.join("data/../new")));
+        drop(mark);
+        assert!(!is_data(root.join("data/new")));
+    }
+
+    #[test]
+    fn only_the_marked_entries_of_a_shared_directory_are_data() {
+        let root = tempfile::tempdir().unwrap();
+        let _mark = DataPath::mark_entries(root.path(), |name| name == "group").unwrap();
+        fs::create_dir(root.path().join("group")).unwrap();
+        assert!(is_data(root.path().join("group/new")) && !is_data(root.path().join("backup")));
+    }
+
+    #[cfg(unix)]
+    #[test]
+    fn symbolic_links_hide_no_data() {
+        let root = tempfile::tempdir().unwrap();
+        let root = root.path();
+        fs::create_dir(root.join("data")).unwrap();
+        fs::write(root.join("table"), "").unwrap();
+        for (target, link) in [("data", "directory-link"), ("table", "file-link")] {
+            std::os::unix::fs::symlink(target, root.join(link)).unwrap();
+        }
+        let _marks = ["data", "file-link"].map(|name| DataPath::mark(&root.join(name)).unwrap());
+        assert!(["directory-link/new", "file-link", "table"].iter().all(|path| is_data(root.join(path))));
+    }
+}

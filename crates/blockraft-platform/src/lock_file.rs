@@ -1,0 +1,62 @@
+//! A lock on a regular file, beside the lock on its directory.
+//!
+//! NFS keeps the lock of a directory on the client, so only that of a file excludes other machines. Release 0.7.0 locks only the
+//! directory, so callers take both.
+
+use std::fs::{File, TryLockError};
+use std::io::{self, ErrorKind};
+use std::path::Path;
+
+use crate::directory::open_lock_file;
+
+/// Holds the lock until it is dropped.
+#[derive(Debug)]
+pub struct LockFile(File);
+
+impl LockFile {
+    /// Creates the file if necessary, and locks it without waiting.
+    ///
+    /// Returns `None` if the file is absent and the directory is full or read-only. Nobody has the lock then, and data must
+    /// open on a full volume to be deleted.
+    ///
+    /// # Errors
+    /// Somebody has the lock, or the file system failed.
+    pub fn exclusive(path: &Path) -> Result<Option<Self>, TryLockError> {
+        let file = match open_lock_file(path) {
+            // Another user may have created the file. Only a network file system needs write access for the lock.
+            Err(error) if is_unwritable(&error) => File::open(path),
+            opened => opened,
+        };
+        Self::lock(file, File::try_lock)
+    }
+
+    /// Keeps out [`exclusive`](Self::exclusive) if the file exists, and changes nothing.
+    ///
+    /// # Errors
+    /// Somebody has the exclusive lock, or the file system failed.
+    pub fn shared(path: &Path) -> Result<Option<Self>, TryLockError> {
+        Self::lock(File::open(path), File::try_lock_shared)
+    }
+
+    fn lock(file: io::Result<File>, lock: fn(&File) -> Result<(), TryLockError>) -> Result<Option<Self>, TryLockError> {
+        match file {
+            Ok(file) => lock(&file).map(|()| Some(Self(file))),
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(TryLockError::Error(error)),
+        }
+    }
+}
+
+impl Drop for LockFile {
+    fn drop(&mut self) {
+        // A child process that is just starting holds a copy of the file, and would keep the lock.
+        let _ = self.0.unlock();
+    }
+}
+
+fn is_unwritable(error: &io::Error) -> bool {
+    matches!(
+        error.kind(),
+        ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem | ErrorKind::StorageFull | ErrorKind::QuotaExceeded
+    )
+}
