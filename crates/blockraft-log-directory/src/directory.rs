@@ -4,7 +4,7 @@ use std::fs::{self, File, TryLockError};
 use std::io::{self, IoSlice, Read, Write};
 use std::path::{self, Path, PathBuf};
 
-use blockraft_platform::{FileExt, open_lock_file, sync_directory};
+use blockraft_platform::{DataPath, FileExt, LockFile, open_lock_file, sync_directory};
 
 use crate::format::{LOCK, Refusal};
 use crate::volume::{Volume, VolumeFile};
@@ -12,7 +12,10 @@ use crate::volume::{Volume, VolumeFile};
 /// A log's directory. Dropping it releases the lock.
 #[derive(Debug)]
 pub struct Directory {
+    /// On Unix, where `lock` is the directory itself.
+    lock_file: Option<LockFile>,
     lock: File,
+    _data: DataPath,
     path: PathBuf,
     reconcile: Reconcile,
 }
@@ -25,11 +28,16 @@ impl Directory {
     pub fn lock(path: &Path, reconcile: Reconcile) -> Result<Self, Refusal> {
         fs::create_dir_all(path)?;
         let lock = if cfg!(windows) { open_lock_file(&path.join(LOCK))? } else { File::open(path)? };
-        lock.try_lock().map_err(|error| match error {
+        let refusal = |error| match error {
             TryLockError::WouldBlock => Refusal::Locked,
             TryLockError::Error(error) => error.into(),
-        })?;
-        let directory = Self { lock, path: path::absolute(path)?, reconcile };
+        };
+        lock.try_lock().map_err(refusal)?;
+        let mut directory =
+            Self { lock_file: None, lock, _data: DataPath::mark(path)?, path: path::absolute(path)?, reconcile };
+        if cfg!(unix) {
+            directory.lock_file = LockFile::exclusive(&path.join(LOCK)).map_err(refusal)?;
+        }
         // At every start, since the process that created the directory may have been killed before this sync.
         sync_directory(&path.join(".."))?;
         Ok(directory)
@@ -38,6 +46,7 @@ impl Directory {
 
 impl Drop for Directory {
     fn drop(&mut self) {
+        self.lock_file = None;
         // A child process that is just starting holds a copy of the file, and would keep the lock.
         let _ = self.lock.unlock();
     }

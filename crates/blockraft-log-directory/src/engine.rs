@@ -17,6 +17,9 @@ impl Engine {
     pub const SEGMENT_SUFFIX: &str = ".segment";
     /// The file that `blockraft-log-rocksdb` locks.
     pub(crate) const ROCKSDB_LOCK: &str = "LOCK";
+    /// The first bytes of that engine's version record.
+    pub(crate) const ROCKSDB_RECORD_START: &[u8] = b"brlogdir";
+    const ROCKSDB_WATERMARK_PREFIX: &str = "watermark-";
 
     /// The text of the version record, up to the version.
     pub(crate) const fn prefix(self) -> &'static str {
@@ -41,9 +44,15 @@ impl Engine {
             }
     }
 
+    /// Whether `name` shows that a directory holds a log, of any engine.
+    pub(crate) fn is_log_file(name: &str) -> bool {
+        Self::File.owns(name) || Self::Redb.owns(name) || name.starts_with(Self::ROCKSDB_WATERMARK_PREFIX)
+    }
+
     /// Whether `name` belongs to another engine of this project, including `blockraft-log-rocksdb`.
     pub(crate) fn is_foreign(self, name: &str) -> bool {
-        let is_of_rocksdb = matches!(name, "db" | Self::ROCKSDB_LOCK) || name.starts_with("watermark-");
+        let is_of_rocksdb =
+            matches!(name, "db" | Self::ROCKSDB_LOCK) || name.starts_with(Self::ROCKSDB_WATERMARK_PREFIX);
         is_of_rocksdb || [Self::File, Self::Redb].into_iter().any(|other| other != self && other.owns(name))
     }
 }

@@ -23,7 +23,7 @@ pub fn open_format<E>(
         let was_interrupted = names.iter().any(|name| name == UNFINISHED);
         let is_leftover = |name: &str| was_interrupted && (name == UNFINISHED || engine.owns(name));
         if !names.iter().all(|name| name == "lost+found" || name == LOCK || is_leftover(name)) {
-            return Err(Refusal::Foreign);
+            return Err(without_record(&names, "is missing"));
         }
         volume.create(UNFINISHED, record(engine, 1).as_bytes())?;
         volume.sync()?;
@@ -33,13 +33,28 @@ pub fn open_format<E>(
         volume.sync()?;
         volume.rename(UNFINISHED, FORMAT)?;
     }
-    let found = version(engine, &volume.read(FORMAT, RECORD_BYTES_MAX)?).ok_or(Refusal::Foreign)?;
+    let unreadable =
+        |error: io::Error| io::Error::new(error.kind(), format!("the file `{FORMAT}` can't be read: {error}"));
+    let record = volume.read(FORMAT, RECORD_BYTES_MAX).map_err(unreadable)?;
+    if is_of_other_engine(engine, &record) {
+        return Err(Refusal::Foreign);
+    }
+    let found = version(engine, &record).ok_or_else(|| without_record(&names, "is empty or garbled"))?;
     if latest < found {
         return Err(Refusal::Newer { found });
     }
     // At every start, since the process that renamed the file may have been killed before this sync.
     volume.sync()?;
     Ok(Ok(found))
+}
+
+/// The refusal of a directory with the files `names`, none of which is the version record of any engine.
+fn without_record(names: &[String], defect: &str) -> Refusal {
+    if names.iter().any(|name| Engine::is_log_file(name)) {
+        Refusal::Damaged(format!("its version record, the file `{FORMAT}`, {defect}").into())
+    } else {
+        Refusal::Foreign
+    }
 }
 
 /// Raises the format version durably. From then on, releases that don't know it refuse the log.
@@ -56,14 +71,14 @@ pub fn raise_format(volume: &dyn Volume, engine: Engine, version: u32) -> io::Re
 pub enum Refusal {
     /// The log is open already.
     Locked,
-    /// The directory holds something else, or its version record is lost or damaged.
+    /// The directory holds the log of another engine, or something else.
     Foreign,
     /// A later release wrote the log.
     Newer {
         /// The log's format version.
         found: u32,
     },
-    /// The log is corrupt, or has lost acknowledged writes.
+    /// The log is corrupt, or has lost its version record or acknowledged writes.
     Damaged(Cause),
     /// The file system refused.
     Io(io::Error),
@@ -79,8 +94,14 @@ fn record(engine: Engine, version: u32) -> String {
     format!("{}{version}\n", engine.prefix())
 }
 
+/// Whether another engine of this project wrote the record. One that nobody can read is damaged instead.
+pub(crate) fn is_of_other_engine(engine: Engine, record: &[u8]) -> bool {
+    let is_of = |other| other != engine && version(other, record).is_some();
+    record.starts_with(Engine::ROCKSDB_RECORD_START) || is_of(Engine::File) || is_of(Engine::Redb)
+}
+
 /// The version in a record, if it is one of `engine`.
-pub(crate) fn version(engine: Engine, record: &[u8]) -> Option<u32> {
+fn version(engine: Engine, record: &[u8]) -> Option<u32> {
     str::from_utf8(record).ok()?.trim_end().strip_prefix(engine.prefix())?.parse().ok().filter(|version| *version != 0)
 }
 

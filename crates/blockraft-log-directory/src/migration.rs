@@ -15,7 +15,7 @@ use thiserror::Error;
 
 use crate::directory::names;
 use crate::engine::Engine;
-use crate::format::{FORMAT, LOCK, version};
+use crate::format::{FORMAT, LOCK, is_of_other_engine};
 
 /// Opens the log at `path` with `open`. If it belongs to another engine, migrates it first, reading it with `open_old`.
 pub fn open_or_migrate<Old: LogStore, New: LogStore>(
@@ -25,7 +25,8 @@ pub fn open_or_migrate<Old: LogStore, New: LogStore>(
     open_old: impl FnOnce(&Path) -> Result<Old, Cause>,
 ) -> Result<New, Cause> {
     // Without a version record, `open_old` might create an empty log, which would then replace the real one.
-    if if_found(fs::read(path.join(FORMAT)))?.is_some_and(|record| version(engine, &record).is_none()) {
+    // `open` reports a record that is damaged or can't be read.
+    if fs::read(path.join(FORMAT)).is_ok_and(|record| is_of_other_engine(engine, &record)) {
         let old = open_old(path).map_err(MigrationError::Open)?;
         // The old log's lock keeps other processes out until the commit point. Without it, `old` is some other log.
         if !is_locked(path)? {

@@ -13,7 +13,7 @@ pub enum OpenError {
     /// The log is open already.
     #[error("another process is using the log: give each member its own directory")]
     Locked,
-    /// The directory holds something else, or its version record is lost or damaged. No file was changed.
+    /// The directory holds the log of another engine, or something else. No file was changed.
     #[error(
         "the directory has files, but no version record of a `FileLog`: if another log engine such as `RedbLog` or \
          `RocksLog` created it, open it with that engine, or migrate it with `FileLog::migrating_from`"
@@ -25,7 +25,7 @@ pub enum OpenError {
         /// The log's format version.
         found: u32,
     },
-    /// The log is corrupt, or has lost acknowledged writes.
+    /// The log is corrupt, or has lost its version record or acknowledged writes.
     #[error(
         "the log is damaged: check the disk, remove this member from its cluster, and add one with a new id and an \
          empty directory"

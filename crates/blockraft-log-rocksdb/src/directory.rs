@@ -11,7 +11,7 @@ use std::fs::{self, File, TryLockError};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use blockraft_platform::{durable_file, open_lock_file, sync_directory};
+use blockraft_platform::{DataPath, durable_file, open_lock_file, sync_directory};
 use blockraft_types::GroupId;
 
 use crate::watermark;
@@ -21,6 +21,7 @@ use crate::watermark;
 pub(crate) struct Directory {
     path: PathBuf,
     lock: File,
+    _data: DataPath,
 }
 
 impl Drop for Directory {
@@ -55,8 +56,9 @@ impl Directory {
     /// Locks an existing directory, without waiting.
     pub(crate) fn lock(path: &Path) -> Result<Self, LockError> {
         let lock = open_lock_file(&path.join("LOCK")).map_err(LockError::Io)?;
+        let data = DataPath::mark(path).map_err(LockError::Io)?;
         match lock.try_lock() {
-            Ok(()) => Ok(Self { path: path.to_path_buf(), lock }),
+            Ok(()) => Ok(Self { path: path.to_path_buf(), lock, _data: data }),
             Err(TryLockError::WouldBlock) => Err(LockError::Held),
             Err(TryLockError::Error(error)) => Err(LockError::Io(error)),
         }

@@ -66,8 +66,14 @@ pub enum OpenError {
         /// The directory.
         path: PathBuf,
     },
-    /// The version record is damaged, or doesn't belong to a log.
-    #[error("{path} isn't a RocksDB log of blockraft: another log engine created it, or its version record is damaged")]
+    /// The log has its other files, but its version record is empty or garbled.
+    #[error("the version record of the log in {path}, the file `FORMAT`, is damaged: replace this member")]
+    VersionRecordDamaged {
+        /// The directory.
+        path: PathBuf,
+    },
+    /// The directory holds something else, or a log that has lost its version record.
+    #[error("{path} isn't a RocksDB log of blockraft: another log engine created it, or its file `FORMAT` is missing")]
     NotALog {
         /// The directory.
         path: PathBuf,
@@ -187,6 +193,7 @@ impl OpenError {
                 .downcast_ref::<rocksdb::Error>()
                 .is_some_and(|error| error.kind() == rocksdb::ErrorKind::Corruption),
             Self::Missing { .. }
+            | Self::VersionRecordDamaged { .. }
             | Self::NotALog { .. }
             | Self::Newer { .. }
             | Self::Locked { .. }
@@ -256,6 +263,11 @@ pub(crate) fn open(
     match directory::read_format(path).map_err(io)? {
         Format::Ours => {}
         Format::Missing => return Err(OpenError::Missing { path: path.to_path_buf() }),
+        Format::Foreign
+            if !directory::has_foreign_log(path).map_err(io)? && path.join("db").try_exists().map_err(io)? =>
+        {
+            return Err(OpenError::VersionRecordDamaged { path: path.to_path_buf() });
+        }
         Format::Foreign => return Err(OpenError::NotALog { path: path.to_path_buf() }),
         Format::Newer(found) => return Err(newer(path, found)),
     }

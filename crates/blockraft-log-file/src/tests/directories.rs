@@ -49,6 +49,39 @@ fn the_directory_is_locked_until_the_last_reader_is_dropped() {
     FileLog::open(&directory).unwrap();
 }
 
+/// On NFS, another machine sees only the lock of the file. Release 0.7.0 takes only that of the directory.
+#[cfg(unix)]
+#[test]
+fn the_lock_of_the_file_and_that_of_the_directory_each_keep_the_log_closed() {
+    let directory = tempdir().unwrap();
+    for path in [directory.path().join("log.lock"), directory.path().to_owned()] {
+        let log = FileLog::open(&directory).unwrap();
+        let other = fs::File::open(path).unwrap();
+        other.try_lock().unwrap_err();
+        drop(log);
+        other.try_lock().unwrap();
+        assert!(matches!(FileLog::open(&directory), Err(OpenError::Locked)));
+        other.unlock().unwrap();
+    }
+}
+
+#[test]
+fn a_missing_empty_or_garbled_version_record_is_damage_for_every_engine_and_is_not_migrated() {
+    for record in [None, Some(""), Some("blockraft-log-file "), Some("blockraft-lo\0\0\0")] {
+        for (directory, _) in [filled(FileLog::opener()), filled(RedbLog::opener())] {
+            let path = directory.path();
+            fs::remove_file(path.join("FORMAT")).unwrap();
+            record.inspect(|record| fs::write(path.join("FORMAT"), record).unwrap());
+            let before = files(path);
+            for error in [FileLog::opener()(path).unwrap_err(), FileLog::migrating_from(never)(path).unwrap_err()] {
+                assert!(matches!(error.downcast_ref(), Some(OpenError::Damaged(_))), "{record:?}: {error}");
+                assert!(error.source().unwrap().to_string().contains("`FORMAT`"));
+            }
+            assert!(files(path) == before);
+        }
+    }
+}
+
 #[test]
 fn a_concurrent_reader_never_sees_a_mixture_or_a_deleted_segment() {
     let directory = tempdir().unwrap();
@@ -213,7 +246,7 @@ fn a_log_that_has_lost_its_end_is_not_migrated() {
 fn rocksdb_directory() -> (TempDir, fs::File) {
     let directory = tempdir().unwrap();
     let names = ["FORMAT", "LOCK", "watermark-00000007", "db/CURRENT"];
-    put(directory.path(), &names.into_iter().map(|name| (name.into(), vec![1])).collect());
+    put(directory.path(), &names.into_iter().map(|name| (name.into(), b"brlogdir".to_vec())).collect());
     let lock = fs::File::options().write(true).open(directory.path().join("LOCK")).unwrap();
     lock.try_lock().unwrap();
     (directory, lock)
@@ -249,5 +282,23 @@ fn put(path: &Path, files: &Files) {
     for (name, bytes) in files {
         fs::create_dir_all(path.join(name).parent().unwrap()).unwrap();
         fs::write(path.join(name), bytes).unwrap();
+    }
+}
+
+#[cfg(unix)]
+#[cfg(seeded_bugs)]
+#[test]
+fn each_mutation_of_a_log_directory_is_caught() {
+    for (mutation, test) in [
+        ("LogLocksOnlyItsDirectory", the_lock_of_the_file_and_that_of_the_directory_each_keep_the_log_closed as fn()),
+        (
+            "DamagedVersionRecordIsForeign",
+            a_missing_empty_or_garbled_version_record_is_damage_for_every_engine_and_is_not_migrated,
+        ),
+    ] {
+        blockraft_log_directory::planted::choose(Some(mutation));
+        let caught = std::panic::catch_unwind(test);
+        blockraft_log_directory::planted::choose(None);
+        assert!(caught.is_err(), "nothing catches {mutation}");
     }
 }

@@ -29,7 +29,7 @@ fn a_newer_format_and_a_lost_version_record_are_refused_unchanged() {
     assert!(disk.files() == files);
     files.remove("FORMAT");
     let disk = Disk::with_files(&files);
-    assert!(matches!(disk.open_log(SEGMENT_BYTES), Err(OpenError::Foreign)));
+    assert!(matches!(disk.open_log(SEGMENT_BYTES), Err(OpenError::Damaged(_))));
     assert!(disk.files() == files);
 }
 

@@ -21,7 +21,7 @@ fn a_newer_format_and_a_lost_version_record_are_refused_unchanged() {
     let format = directory.path().join("FORMAT");
     fs::remove_file(&format).unwrap();
     let before = files(directory.path());
-    assert!(matches!(RedbLog::open(&directory), Err(OpenError::Foreign)));
+    assert!(matches!(RedbLog::open(&directory), Err(OpenError::Damaged(_))));
     fs::write(&format, "blockraft-log-redb 3\n").unwrap();
     assert!(matches!(RedbLog::open(&directory), Err(OpenError::Newer { found: 3 })));
     fs::remove_file(&format).unwrap();

@@ -65,7 +65,7 @@ fn a_newer_or_foreign_version_record_is_refused_by_name() {
     assert!(matches!(refusal, OpenError::Newer { found: 2, known: 1, .. }), "{refusal}");
     for garbage in [&b""[..], b"brlogdir", b"brlogdir\x02\0\0\0\0\0\0\0", &[0xFF; 4_096]] {
         fs::write(&path, garbage).expect("writable");
-        assert!(matches!(RocksLog::open(folder.path()), Err(OpenError::NotALog { .. })), "{garbage:?}");
+        assert!(matches!(RocksLog::open(folder.path()), Err(OpenError::VersionRecordDamaged { .. })), "{garbage:?}");
     }
 }
 
