@@ -1,7 +1,8 @@
 //! Backups, which are snapshot files outside the data directory, and the first state of a group that starts from one.
 //!
 //! The body has the group version, the application's bytes, a [description](Description) of their types, and four bytes with
-//! the length of that description. Format 2 has no description, and format 1 no group version either.
+//! the length of that description. Format 2 has no description, and format 1 no group version either. Format 4 is format 3 for a
+//! backup without the blocks.
 //!
 //! A restore keeps the index, the version and the body, replaces the other metadata, and takes effect when
 //! `identity` records the new group. Until then, a start deletes `restoring` and `group-version`.
@@ -19,6 +20,7 @@ use tracing::warn;
 
 use crate::app::App;
 use crate::applied::Applied;
+use crate::cancellable::cancellable;
 use crate::error::{Error, ErrorKind, failed};
 use crate::external::lookup::snapshot_for;
 use crate::external::store::SnapshotPurpose;
@@ -27,10 +29,11 @@ use crate::schema::notes::Items;
 use crate::schema::types::Types;
 use crate::schema::{Schema, items};
 use crate::snapshot::{self, Snapshot, SnapshotReader, write_item};
+use crate::state::State;
 use crate::storage::backup_file::{BackupFile, Changed};
 use crate::storage::checked_file::{self, Append, CHECKSUM_BYTES, FIRST_FORMAT, WRITE_BYTES};
-use crate::storage::directory::append_synced;
-use crate::storage::files::{Files, RECEIVED, RESTORING, temporary, with_files};
+use crate::storage::directory::{append_synced, data_containing};
+use crate::storage::files::{Files, RECEIVED, RESTORING, if_found, temporary, with_files};
 use crate::versions;
 
 impl<A: App> RaftNode<A> {
@@ -38,43 +41,92 @@ impl<A: App> RaftNode<A> {
     /// index of its last entry.
     ///
     /// The backup contains every command that any member acknowledged before this call. Commands continue while it is
-    /// written. An existing file is replaced only by a complete and synced backup. The directory must exist.
+    /// written. An existing file is replaced only by a complete backup that was synced and read back. The directory must exist.
     ///
     /// A backup of a block store only names the blocks that [no member has](crate::BlockHealth::lost). It then logs a warning,
     /// and refuses to replace an existing file. It fails if an [unrecognised store](Self::accept_store) may hide such a block.
     ///
     /// # Errors
-    /// As [`read`](Self::read), [`ErrorKind::Invalid`] if `path` names one of the member's own files, or
-    /// [`ErrorKind::Failed`] if the file can't be written. The member keeps running.
+    /// As [`read`](Self::read), also if the member stops before the backup is complete. [`ErrorKind::Invalid`] if `path` is
+    /// within the data of a member, and [`ErrorKind::Failed`] if the file can't be written. The member keeps running then.
     #[doc(alias = "export_snapshot", alias = "snapshot_save")]
     pub async fn backup(&self, path: impl Into<PathBuf>) -> Result<LogIndex, Error> {
+        self.back_up(path.into(), Content::All).await
+    }
+
+    /// As [`backup`](Self::backup), with only the list of a durable block store's blocks, and the state beside them.
+    ///
+    /// The blocks are in this member's store when the call returns: copy that store next. To restore, start a member on the copy with
+    /// [`bootstrap_from`](crate::Builder::bootstrap_from) and `take_over_store`. It verifies each listed block, and reports
+    /// those that the copy lacks as [lost](crate::BlockHealth::lost).
+    ///
+    /// # Errors
+    /// As [`backup`](Self::backup). [`ErrorKind::Invalid`] if the application has no durable block store, or if the file at `path`
+    /// isn't a backup of this kind. [`ErrorKind::Failed`] while this member's store is incomplete.
+    pub async fn backup_without_blocks(&self, path: impl Into<PathBuf>) -> Result<LogIndex, Error> {
+        self.back_up(path.into(), Content::WithoutBlocks).await
+    }
+
+    async fn back_up(&self, path: PathBuf, content: Content) -> Result<LogIndex, Error> {
         static CALLS: AtomicU64 = AtomicU64::new(0);
-        let path = path.into();
         let running = self.in_time(self.caught_up()).await?;
         let Some(flusher) = running.machine.flusher.upgrade() else { return Err(self.stopped().await) };
-        if flusher.files.owns(&path) {
-            let text = format!("{} belongs to this member's data: choose a path outside its directory", path.display());
-            return Err(ErrorKind::Invalid.saying(text));
-        }
         let what = format!("writing the backup {}", path.display());
         // Concurrent backups to one path, even by different members, must not share a temporary file.
-        let (boot, call) = (self.shared().writes.own.boot.0, CALLS.fetch_add(1, Ordering::Relaxed));
+        let boot = self.shared().writes.own.boot.0;
         let mut unfinished = path.clone().into_os_string();
-        unfinished.push(temporary(format_args!(".{boot:x}-{call}")));
+        unfinished.push(temporary(format_args!(".{boot:x}-{}", CALLS.fetch_add(1, Ordering::Relaxed))));
+        let destination = Destination { path, unfinished: unfinished.into(), content };
         let schema = Arc::clone(&self.shared().schema);
+        let state = Arc::clone(&running.state);
         let write = move |_: &dyn Files| {
-            let lost = Arc::<AtomicU64>::default();
-            let lenient =
-                running.state.freeze_with(|app| snapshot_for(app, SnapshotPurpose::Backup(Arc::clone(&lost))))?;
-            let (applied, snapshot) = lenient.map_or_else(|| running.state.freeze(), Ok)?;
-            let snapshot = reporting_losses(snapshot, lost, path.clone());
+            destination.check()?;
+            let (applied, snapshot) = freeze(&running.state, &destination)?;
             // Read after the freeze, since the state may contain commands of a version that was just reached.
             let version = running.health.versions.heard();
-            let written = write(&path, unfinished.as_ref(), &applied, version, snapshot, &schema);
-            written.inspect_err(|_| drop(fs::remove_file(&unfinished))).map(|()| applied.position.index)
+            let written = destination.write(&applied, version, snapshot, &schema).and_then(|()| {
+                // A stop closes the sources of a snapshot, and an application may take that for their end.
+                if running.state.is_stopping() { Err(io::ErrorKind::Interrupted.into()) } else { destination.publish() }
+            });
+            written.inspect_err(|_| drop(fs::remove_file(&destination.unfinished))).map(|()| applied.position.index)
         };
-        with_files(&flusher.files, write).await.map_err(failed(what))
+        let written = with_files(&flusher.files, write).await;
+        // The stop waits for it.
+        drop(flusher);
+        match written {
+            Ok(index) => Ok(index),
+            Err(_) if state.is_stopping() => Err(self.stopped().await),
+            Err(error) => Err(error.downcast::<Error>().unwrap_or_else(failed(what))),
+        }
     }
+}
+
+/// What a backup contains.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Content {
+    All,
+    WithoutBlocks,
+}
+
+/// The snapshot ends with an error once the member is stopping.
+fn freeze<A: App>(state: &Arc<State<A>>, destination: &Destination) -> io::Result<(Applied, Snapshot)> {
+    let lost = Arc::<AtomicU64>::default();
+    let purpose = match destination.content {
+        Content::All => SnapshotPurpose::Backup(Arc::clone(&lost)),
+        Content::WithoutBlocks => SnapshotPurpose::BackupWithoutBlocks,
+    };
+    let (applied, snapshot) = match (state.freeze_with(|app| snapshot_for(app, purpose))?, destination.content) {
+        (Some(frozen), _) => frozen,
+        (None, Content::All) => state.freeze()?,
+        (None, Content::WithoutBlocks) => {
+            return Err(invalid(
+                "the application has no durable block store, or doesn't forward `external_data`: call `backup`",
+            ));
+        }
+    };
+    let state = Arc::clone(state);
+    let snapshot = cancellable(snapshot, move |_| !state.is_stopping());
+    Ok((applied, reporting_losses(snapshot, lost, destination.path.clone())))
 }
 
 /// An earlier backup may have the only copy of a lost block, so a backup without that block replaces no file.
@@ -91,20 +143,70 @@ fn reporting_losses(snapshot: Snapshot, lost: Arc<AtomicU64>, path: PathBuf) -> 
     })
 }
 
-fn write(
-    path: &Path,
-    unfinished: &Path,
-    applied: &Applied,
-    version: u32,
-    snapshot: Snapshot,
-    schema: &Schema,
-) -> io::Result<()> {
-    let file = File::create_new(unfinished)?;
-    if let Ok(earlier) = fs::metadata(path) {
-        file.set_permissions(earlier.permissions())?;
+/// Where a backup is written.
+struct Destination {
+    path: PathBuf,
+    /// The file's name until it is checked.
+    unfinished: PathBuf,
+    content: Content,
+}
+
+impl Destination {
+    /// Refuses a path at which the backup would destroy data.
+    fn check(&self) -> io::Result<()> {
+        let path = self.path.display();
+        if let Some(data) = data_containing(&self.path)? {
+            let data = data.display();
+            return Err(invalid(format!(
+                "{path} belongs to a member's data in {data}: choose a path outside its directory"
+            )));
+        }
+        if self.content == Content::WithoutBlocks && self.may_have_blocks()? {
+            return Err(invalid(format!(
+                "{path} may be a full backup, which one without blocks never replaces: choose another path"
+            )));
+        }
+        Ok(())
     }
-    encode(&|bytes| append_synced(&file, unfinished, bytes), applied, version, snapshot, schema)?;
-    durable_file::rename(unfinished, path)
+
+    fn may_have_blocks(&self) -> io::Result<bool> {
+        if if_found(fs::metadata(&self.path))?.is_none_or(|file| file.len() == 0) {
+            return Ok(false);
+        }
+        let expected = checked_file::start(WITHOUT_BLOCKS_FORMAT);
+        let mut found = Vec::new();
+        File::open(&self.path)?.take(expected.len() as u64).read_to_end(&mut found)?;
+        Ok(found != expected)
+    }
+
+    /// Writes the unfinished file, and reads it back as a restore would.
+    fn write(&self, applied: &Applied, version: u32, snapshot: Snapshot, schema: &Schema) -> io::Result<()> {
+        let file = File::create_new(&self.unfinished)?;
+        if let Ok(earlier) = fs::metadata(&self.path) {
+            file.set_permissions(earlier.permissions())?;
+        }
+        let append = |bytes: &[u8]| append_synced(&file, &self.unfinished, bytes);
+        encode(&append, self.content, applied, version, snapshot, schema)?;
+        let length = file.metadata()?.len();
+        verify(&BackupFile::new(file, length)).map(drop).map_err(|error| {
+            let cause =
+                if error.kind() == io::ErrorKind::InvalidData { "it is damaged".to_owned() } else { error.to_string() };
+            io::Error::other(format!(
+                "the new file can't be read back ({cause}), so it replaces nothing: check the disk"
+            ))
+        })
+    }
+
+    fn publish(&self) -> io::Result<()> {
+        // Another backup may have taken the path meanwhile.
+        self.check()?;
+        durable_file::rename(&self.unfinished, &self.path)
+    }
+}
+
+/// Carries an error of the kind [`ErrorKind::Invalid`] through [`with_files`].
+fn invalid(text: impl core::fmt::Display) -> io::Error {
+    io::Error::other(ErrorKind::Invalid.saying(text))
 }
 
 /// The types of the program that wrote a backup, and those of its items.
@@ -112,6 +214,7 @@ type Description = (Types, Items);
 
 pub(crate) fn encode(
     append: Append<'_>,
+    content: Content,
     applied: &Applied,
     version: u32,
     snapshot: Snapshot,
@@ -126,12 +229,22 @@ pub(crate) fn encode(
         out.write_all(&description)?;
         out.write_all(&u32::try_from(description.len()).map_err(io::Error::other)?.to_le_bytes())
     });
-    checked_file::encode(append, DESCRIBED_FORMAT, applied, body)
+    let format = match content {
+        Content::All => DESCRIBED_FORMAT,
+        Content::WithoutBlocks => WITHOUT_BLOCKS_FORMAT,
+    };
+    checked_file::encode(append, format, applied, body)
+}
+
+/// Reads the whole backup in [`RECEIVED`], and returns its version and its description.
+fn verify(files: &dyn Files) -> io::Result<(u32, Option<Description>)> {
+    checked_file::verify(files, RECEIVED)?;
+    Ok((open(files)?.1, description(files)?.map(|(description, _)| description)))
 }
 
 /// Opens the backup in [`RECEIVED`]. Returns the restored group's first position, its version, and the snapshot.
 pub(crate) fn open(files: &dyn Files) -> io::Result<(Position, u32, impl BufRead)> {
-    let (format, applied, mut body) = checked_file::open_up_to::<Applied>(DESCRIBED_FORMAT, files, RECEIVED)?;
+    let (format, applied, mut body) = checked_file::open_up_to::<Applied>(WITHOUT_BLOCKS_FORMAT, files, RECEIVED)?;
     let version = if format == FIRST_FORMAT { 0 } else { SnapshotReader::new(&mut body).own_item()? };
     let Position { term, index } = applied.position;
     let term = term.0.checked_add(RESTORE_TERMS_AHEAD).ok_or_else(|| io::Error::other("its term is too high"))?;
@@ -141,7 +254,7 @@ pub(crate) fn open(files: &dyn Files) -> io::Result<(Position, u32, impl BufRead
 
 /// The description in the backup in [`RECEIVED`], and the bytes that it takes at the end of the body.
 fn description(files: &dyn Files) -> io::Result<Option<(Description, u64)>> {
-    if checked_file::open_up_to::<Applied>(DESCRIBED_FORMAT, files, RECEIVED)?.0 != DESCRIBED_FORMAT {
+    if checked_file::open_up_to::<Applied>(WITHOUT_BLOCKS_FORMAT, files, RECEIVED)?.0 < DESCRIBED_FORMAT {
         return Ok(None);
     }
     let (end, mut length) = (files.length(RECEIVED)?.saturating_sub(CHECKSUM_BYTES as u64 + 4), [0; 4]);
@@ -176,10 +289,9 @@ pub(crate) fn import(
         receive(path, file, files.as_ref())?;
         Arc::clone(files)
     };
-    checked_file::verify(source.as_ref(), RECEIVED).map_err(unusable)?;
-    let (_, version, _) = open(source.as_ref()).map_err(unusable)?;
+    let (version, description) = verify(source.as_ref()).map_err(unusable)?;
     versions::refuse_downgrade(app_version, version)?;
-    if let Some(((types, _), _)) = description(source.as_ref()).map_err(unusable)? {
+    if let Some((types, _)) = description {
         schema.check_reply(&types, &path.display().to_string())?;
     }
     Ok(Imported { path: path.to_owned(), source })
@@ -242,6 +354,9 @@ fn rewrite(source: Arc<dyn Files>, files: &Arc<dyn Files>, genesis: Membership) 
 
 /// The format whose body ends with a [`Description`].
 const DESCRIBED_FORMAT: u8 = 3;
+
+/// The same layout, for [`Content::WithoutBlocks`].
+const WITHOUT_BLOCKS_FORMAT: u8 = 4;
 
 /// Terms serve as fencing tokens, so a restored group must pass the old one, even after forced recoveries of that one.
 const RESTORE_TERMS_AHEAD: u64 = 1_000 * TERMS_AHEAD;

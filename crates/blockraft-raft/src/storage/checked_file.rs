@@ -45,8 +45,7 @@ pub(crate) fn encode(
     body: Snapshot,
 ) -> io::Result<()> {
     let mut out = BufWriter::with_capacity(WRITE_BYTES, Sink { append, hash: Xxh3::new() });
-    out.write_all(&MAGIC)?;
-    out.write_all(&[format])?;
+    out.write_all(&start(format))?;
     write_item(&mut out, header)?;
     body.write_to(&mut out)?;
     append(&out.into_inner()?.hash.digest128().to_le_bytes())
@@ -85,6 +84,11 @@ pub(crate) fn open_up_to<'a, H: DeserializeOwned>(
         return Err(io::Error::other(format!("the file `{name}` has a newer format: use the release that wrote it")));
     }
     Ok((format, SnapshotReader::new(&mut source).own_item()?, source))
+}
+
+/// The first bytes of a file of this format.
+pub(crate) fn start(format: u8) -> Vec<u8> {
+    [&MAGIC[..], &[format]].concat()
 }
 
 /// The error of a start that can't read the member's own files. No further start mends a damaged file.

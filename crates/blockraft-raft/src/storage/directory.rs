@@ -5,17 +5,16 @@ use std::fs::{self, File, TryLockError};
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::{self, Path, PathBuf};
 
-use blockraft_platform::{Volume, durable_file, open_lock_file, sync_directory};
+use blockraft_platform::{DataPath, Volume, durable_file, open_lock_file, sync_directory};
 use tokio::sync::oneshot;
 
-use crate::schema::TYPES;
-use crate::schema::items::SNAPSHOT_TYPES;
-use crate::storage::files::{FENCED, FROM_BACKUP, Files, RESTORING, ROLLED_BACK, SNAPSHOT, TEMPORARY, UNDONE, WITNESS};
+use crate::storage::files::{Files, TEMPORARY};
 use crate::storage::volume;
 
 pub(crate) struct Directory {
     path: PathBuf,
     _lock: File,
+    _data: DataPath,
     /// Dropped after the lock.
     _in_use: oneshot::Sender<()>,
 }
@@ -27,7 +26,7 @@ impl Directory {
         let missing = path.ancestors().take_while(|folder| matches!(folder.try_exists(), Ok(false))).count();
         fs::create_dir_all(&path)?;
         path.ancestors().skip(1).take(missing).try_for_each(sync_directory)?;
-        let lock = open_lock_file(&path.join("lock"))?;
+        let lock = open_lock_file(&path.join(LOCK))?;
         lock.try_lock().map_err(|error| match error {
             TryLockError::WouldBlock => io::Error::other("a running member uses this directory"),
             TryLockError::Error(error) => error,
@@ -36,7 +35,7 @@ impl Directory {
         volume::release_reserve_if_full(&path.join(RESERVE));
         // A killed process may have left a rename or a removal that a power cut would still undo.
         sync_directory(&path)?;
-        Ok(Self { path, _lock: lock, _in_use: in_use })
+        Ok(Self { _data: DataPath::mark(&path)?, path, _lock: lock, _in_use: in_use })
     }
 
     pub(crate) fn log_path(&self) -> PathBuf {
@@ -76,36 +75,23 @@ impl Files for Directory {
         volume::keep_reserve(&self.path.join(RESERVE));
         volume::log_space(&self.log_path())
     }
-
-    fn owns(&self, path: &Path) -> bool {
-        let first_name = || {
-            let path = path::absolute(path).ok()?;
-            let path = path.parent()?.canonicalize().ok()?.join(path.file_name()?);
-            Some(path.strip_prefix(self.path.canonicalize().ok()?).ok()?.iter().next()?.to_str()?.to_owned())
-        };
-        first_name()
-            .is_some_and(|name| name.ends_with(TEMPORARY) || name == RESERVE || OWN_NAMES.contains(&name.as_str()))
-    }
 }
 
-const OWN_NAMES: [&str; 16] = [
-    "snapshot-replaced",
-    "store-record",
-    "committed",
-    "group-version",
-    "identity",
-    "lock",
-    "log",
-    FENCED,
-    FROM_BACKUP,
-    RESTORING,
-    ROLLED_BACK,
-    SNAPSHOT,
-    SNAPSHOT_TYPES,
-    TYPES,
-    UNDONE,
-    WITNESS,
-];
+/// The directory of a member or of a store that contains `path`, or the table at `path`.
+///
+/// It finds all that this process has open, and the directories of other members, also of stopped ones.
+pub(crate) fn data_containing(path: &Path) -> io::Result<Option<PathBuf>> {
+    if let Some(data) = DataPath::containing(path)? {
+        return Ok(Some(data));
+    }
+    let Some(parent) = path::absolute(path)?.parent().map(Path::canonicalize).transpose()? else { return Ok(None) };
+    let is_of_member = |directory: &&Path| {
+        [LOCK, "identity"].iter().all(|name| fs::metadata(directory.join(name)).is_ok_and(|file| file.is_file()))
+    };
+    Ok(parent.ancestors().find(is_of_member).map(Path::to_owned))
+}
+
+const LOCK: &str = "lock";
 
 /// Space that a start on a full volume frees.
 const RESERVE: &str = "reserve";

@@ -53,7 +53,7 @@ async fn members_on_disk_send_a_snapshot_and_start_again_at_once() {
     for name in fs::read_dir(&data).unwrap().map(|entry| entry.unwrap().file_name()).chain(["log".into()]) {
         assert_error(&group[1].backup(data.join(name)).await.unwrap_err(), ErrorKind::Invalid, "outside its directory");
     }
-    group[1].backup(data.join("state.backup")).await.unwrap();
+    group[1].backup(data.join("../state.backup")).await.unwrap();
     for (id, disk) in &disks {
         group.write(*id, 1).await;
         group.shut_down(*id).await;
