@@ -65,21 +65,26 @@ impl<B: Backend> Replica<B> {
     /// Reads a block if it is listed now. If necessary, it waits for a peer's copy. A read of the store that hangs holds it up
     /// for the request timeout at most.
     pub(crate) fn fetch(self: &Arc<Self>, key: &Key) -> impl Future<Output = io::Result<Option<B::Block>>> + use<B> {
-        let listed = self.copies.read().list().find(key).map(|listed| listed.map(|key| (key, Arc::clone(self))));
+        let listed = self.copies.read().list().find(key);
+        let read = listed.map(|listed| listed.map(|key| self.read_until_closed(|replica| replica.fetch_listed(key))));
         async move {
-            let Some((key, replica)) = listed? else { return Ok(None) };
-            let mut own = pin!(replica.read(&key));
-            let first = replica.within_quarters(1, &mut own).await;
-            if let Some(Ok(block)) = first {
-                return Ok(Some(block));
-            }
-            // Boxed, to keep the future of every other read small.
-            match first {
-                Some(result) => Box::pin(replica.recover_in_time(&key, result)).await,
-                None => {
-                    let rest = async { replica.recover(&key, replica.race_with_peers(&key, own).await).await };
-                    Box::pin(replica.within_quarters(3, rest)).await.unwrap_or_else(|| Err(replica.late(&key)))
-                }
+            let Some(read) = read? else { return Ok(None) };
+            read.await
+        }
+    }
+
+    async fn fetch_listed(self: Arc<Self>, key: Key) -> io::Result<Option<B::Block>> {
+        let mut own = pin!(self.read(&key));
+        let first = self.within_quarters(1, &mut own).await;
+        if let Some(Ok(block)) = first {
+            return Ok(Some(block));
+        }
+        // Boxed, to keep the future of every other read small.
+        match first {
+            Some(result) => Box::pin(self.recover_in_time(&key, result)).await,
+            None => {
+                let rest = async { self.recover(&key, self.race_with_peers(&key, own).await).await };
+                Box::pin(self.within_quarters(3, rest)).await.unwrap_or_else(|| Err(self.late(&key)))
             }
         }
     }

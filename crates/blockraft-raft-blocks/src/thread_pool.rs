@@ -7,6 +7,8 @@ use std::{io, thread};
 use parking_lot::{Condvar, Mutex};
 use tokio::runtime::Handle;
 
+use crate::parking::Parking;
+
 /// The threads that work on a member's store.
 #[derive(Default)]
 pub(crate) struct Threads {
@@ -15,6 +17,8 @@ pub(crate) struct Threads {
     pub(crate) ended: Condvar,
     pub(crate) is_stopping: AtomicBool,
     pub(crate) is_given_up: AtomicBool,
+    /// The reads and snapshots that no thread is working on.
+    pub(crate) parking: Arc<Parking>,
 }
 
 /// Work for a thread, with the sender that reaches it again. An idle thread ends when its sender is dropped.
@@ -56,7 +60,15 @@ impl Threads {
     }
 }
 
-pub(crate) struct Counted(pub(crate) Arc<Threads>);
+/// Counts a thread as running.
+pub(crate) struct Counted(Arc<Threads>);
+
+impl Counted {
+    pub(crate) fn new(threads: &Arc<Threads>) -> Self {
+        *threads.running.lock() += 1;
+        Self(Arc::clone(threads))
+    }
+}
 
 impl Drop for Counted {
     fn drop(&mut self) {

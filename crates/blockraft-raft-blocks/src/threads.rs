@@ -3,15 +3,17 @@
 //! A call that blocks its thread can't be cancelled. So a member makes its calls on threads that it can leave behind: once it is
 //! stopping, it waits for them for the request timeout, and then gives the store up. That is as safe as a crash.
 
+use core::future::poll_fn;
 use core::pin::pin;
 use core::sync::atomic::Ordering;
 use core::task::{Context, Poll, Waker};
 use core::time::Duration;
-use std::io;
+use std::io::{self, Write};
 use std::sync::Arc;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::task::Wake;
 
+use blockraft_raft::{Error, Snapshot};
 use futures::FutureExt;
 use futures::executor::block_on;
 use tokio::runtime::Handle;
@@ -20,6 +22,7 @@ use tokio::task::{block_in_place, unconstrained, yield_now};
 use tracing::warn;
 
 use crate::backend::Backend;
+use crate::parking::Ticket;
 use crate::replica::Replica;
 use crate::thread_pool::Counted;
 
@@ -31,8 +34,7 @@ struct Worker<B: Backend> {
 
 impl<B: Backend> Worker<B> {
     fn new(replica: &Arc<Replica<B>>) -> Self {
-        *replica.threads.running.lock() += 1;
-        Self { replica: Arc::clone(replica), _counted: Counted(Arc::clone(&replica.threads)) }
+        Self { replica: Arc::clone(replica), _counted: Counted::new(&replica.threads) }
     }
 
     fn run<T>(self, work: impl FnOnce(&Replica<B>) -> T) -> T {
@@ -67,7 +69,6 @@ impl<B: Backend> Replica<B> {
     {
         let replica = Arc::downgrade(self);
         async move {
-            let stopped = || io::Error::other("the member has stopped");
             if let Some(worker) =
                 replica.upgrade().filter(|it| it.thread_timeout().is_some()).map(|it| Worker::new(&it))
             {
@@ -103,6 +104,51 @@ impl<B: Backend> Replica<B> {
         Err(io::Error::new(io::ErrorKind::TimedOut, GIVEN_UP))
     }
 
+    /// Runs a read for a caller, who may stop polling it at any point. It doesn't keep the store open after [`close`](Self::close).
+    ///
+    /// A stopping member repairs nothing, so a read that has no block by then fails with `Stopped`.
+    pub(crate) fn read_until_closed<T, R, F>(
+        self: &Arc<Self>,
+        start: R,
+    ) -> impl Future<Output = io::Result<Option<T>>> + Send + use<B, T, R, F>
+    where
+        R: FnOnce(Arc<Self>) -> F + Send,
+        F: Future<Output = io::Result<Option<T>>> + Send + 'static,
+    {
+        let threads = Arc::clone(&self.threads);
+        let mut unstarted = Some((Arc::downgrade(self), start));
+        let mut parked: Option<Ticket<(_, WakeOnDrop)>> = None;
+        poll_fn(move |context| {
+            let _counted = Counted::new(&threads);
+            let read = match unstarted.take() {
+                Some((replica, start)) => replica.upgrade().map(|replica| Box::pin(start(replica))),
+                None => parked.take().and_then(Ticket::redeem).map(|(read, mut waker)| {
+                    waker.0 = None;
+                    read
+                }),
+            };
+            let Some(mut read) = read else { return Poll::Ready(Err(stopped())) };
+            let Poll::Ready(result) = read.as_mut().poll(context) else {
+                parked = Some(threads.parking.park((read, WakeOnDrop(Some(context.waker().clone())))));
+                return Poll::Pending;
+            };
+            let is_cut_short = !matches!(result, Ok(Some(_))) && threads.is_stopping.load(Ordering::Relaxed);
+            Poll::Ready(if is_cut_short { Err(stopped()) } else { result })
+        })
+    }
+
+    /// A snapshot that a caller may keep. If the member closes before the writing begins, it releases the store and fails.
+    pub(crate) fn snapshot_until_closed(
+        &self,
+        write: impl FnOnce(&mut dyn Write) -> io::Result<()> + Send + 'static,
+    ) -> Snapshot {
+        if self.member.get().is_none() {
+            return Snapshot::of_bytes(write);
+        }
+        let ticket = self.threads.parking.park(write);
+        Snapshot::of_bytes(move |out| ticket.redeem().ok_or_else(stopped)?(out))
+    }
+
     /// The request timeout, if there is a member and it has threads.
     pub(crate) fn thread_timeout(&self) -> Option<Duration> {
         self.member.get().filter(|member| member.has_threads).map(|member| member.request_timeout)
@@ -114,6 +160,7 @@ impl<B: Backend> Replica<B> {
 
     /// Waits for the running threads, so that the store and the table can be opened again.
     pub(crate) fn close(&self) {
+        self.threads.parking.close();
         let Some(timeout) = self.thread_timeout().filter(|_| !self.threads.is_given_up.load(Ordering::Relaxed)) else {
             return;
         };
@@ -133,6 +180,22 @@ impl<B: Backend> Replica<B> {
         self.failure.get_or_init(|| GIVEN_UP.to_owned());
         self.copies.write().rows_mut().close();
     }
+}
+
+/// Tells the task of a parked read that the read was dropped.
+struct WakeOnDrop(Option<Waker>);
+
+impl Drop for WakeOnDrop {
+    fn drop(&mut self) {
+        if let Some(waker) = self.0.take() {
+            waker.wake();
+        }
+    }
+}
+
+/// [`BlockError`](crate::BlockError) unwraps it.
+fn stopped() -> io::Error {
+    io::Error::other(Error::stopped())
 }
 
 /// Needs no runtime, which may be shutting down.

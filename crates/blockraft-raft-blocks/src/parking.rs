@@ -1,0 +1,65 @@
+//! Keeps the parts of callers' reads and snapshots that hold the store open, so that a member can drop them when it stops.
+
+use core::any::Any;
+use core::marker::PhantomData;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+
+/// No value is dropped under the lock, since it may release the whole replica.
+#[derive(Default)]
+pub(crate) struct Parking(Mutex<Places>);
+
+#[derive(Default)]
+struct Places {
+    values: BTreeMap<u64, Box<dyn Any + Send>>,
+    last_number: u64,
+    is_closed: bool,
+}
+
+impl Parking {
+    /// Keeps `value` until the ticket is redeemed or dropped, or until [`close`](Self::close).
+    pub(crate) fn park<T: Send + 'static>(self: &Arc<Self>, value: T) -> Ticket<T> {
+        let value = Box::new(value);
+        let mut places = self.0.lock();
+        places.last_number += 1;
+        let number = places.last_number;
+        let refused = if places.is_closed { Some(value as _) } else { places.values.insert(number, value) };
+        drop(places);
+        drop(refused);
+        Ticket { parking: Arc::clone(self), number, value: PhantomData }
+    }
+
+    /// Drops all present and future values.
+    pub(crate) fn close(&self) {
+        let mut places = self.0.lock();
+        places.is_closed = true;
+        let values = core::mem::take(&mut places.values);
+        drop(places);
+        drop(values);
+    }
+
+    fn take(&self, number: u64) -> Option<Box<dyn Any + Send>> {
+        self.0.lock().values.remove(&number)
+    }
+}
+
+pub(crate) struct Ticket<T> {
+    parking: Arc<Parking>,
+    number: u64,
+    value: PhantomData<fn() -> T>,
+}
+
+impl<T: 'static> Ticket<T> {
+    /// `None` after [`Parking::close`].
+    pub(crate) fn redeem(self) -> Option<T> {
+        self.parking.take(self.number)?.downcast().ok().map(|value| *value)
+    }
+}
+
+impl<T> Drop for Ticket<T> {
+    fn drop(&mut self) {
+        drop(self.parking.take(self.number));
+    }
+}
