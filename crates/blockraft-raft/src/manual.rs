@@ -73,7 +73,7 @@ pub mod request_ids {}
 /// # If a wiped member bootstraps again
 ///
 /// A member that lists only itself waits five seconds on an empty directory for former peers to object. Without `bootstrap()` it
-/// also logs `implicit_bootstrap`, and with `bootstrap_if(false)` it refuses to start.
+/// also logs `implicit_bootstrap`, and with `bootstrap_if(false)` or a labelled block store it refuses to start.
 ///
 /// If all former peers are down during those five seconds, the member creates a second group, whose commands the real group never
 /// gets. When a former peer returns, the member stops with `DataLost` and writes the file `rolled-back`, which prevents all later
@@ -93,7 +93,8 @@ pub mod request_ids {}
 ///
 /// # Restores
 ///
-/// `start` fails with `Invalid` if the file is missing or damaged, or if the directory holds a group that wasn't restored there. Once
+/// `start` fails with `Invalid` if the file is missing or damaged, or if the directory holds a group that wasn't restored there. After
+/// a failed restore, the directory bootstraps no empty group: repeat the start with the option, or empty the directory. Once
 /// a directory is restored, the option only logs `start_option_already_applied`, even if the file has changed. To restore another
 /// backup, begin with an empty directory again.
 ///

@@ -17,8 +17,8 @@ use tracing::{info, warn};
 use crate::app::{App, Database};
 use crate::applied::Applied;
 use crate::error::{Error, ErrorKind, failed, lost};
-use crate::external::attachment::mark_new;
-use crate::external::lookup::{StoreLimits, attach, store_of};
+use crate::external::attachment::{NewMember, mark_new};
+use crate::external::lookup::{StoreLimits, attach, group_name, store_of};
 use crate::external::store::ExternalStore;
 use crate::machine::load;
 use crate::observer::Observer;
@@ -32,7 +32,7 @@ use crate::{backup, recovery, versions};
 /// How a member may come to have a group of its own.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Origin {
-    /// Whether a member that lists only itself may bootstrap; `None` if the program doesn't say.
+    /// Whether the member may take part in a bootstrap; `None` if the program doesn't say.
     pub(crate) bootstraps: Option<bool>,
     pub(crate) backup: Option<PathBuf>,
     /// The members that a forced recovery removes.
@@ -40,6 +40,7 @@ pub(crate) struct Origin {
     /// The member whose report of a removal no longer counts.
     pub(crate) lifts_fence_of: Option<NodeId>,
     pub(crate) lists_only_itself: bool,
+    pub(crate) takes_over_store: bool,
 }
 
 /// A storage that may have no group yet. All methods block.
@@ -51,6 +52,9 @@ pub(crate) struct Opened<A> {
     schema: Arc<Schema>,
     pub(crate) store: Option<Arc<dyn ExternalStore>>,
     limits: StoreLimits,
+    takes_over_store: bool,
+    /// Why this member may only join a group that exists.
+    pub(crate) bootstrap_veto: Option<String>,
     /// A committed configuration; empty without a group.
     pub(crate) membership: Membership,
     /// The member that the stored fence names.
@@ -96,6 +100,8 @@ impl<A: App> Opened<A> {
             imported: None,
             schema,
             limits,
+            takes_over_store: origin.takes_over_store,
+            bootstrap_veto: None,
             membership: Membership::default(),
             fenced_by: None,
             undone: BTreeSet::new(),
@@ -139,7 +145,15 @@ impl<A: App> Opened<A> {
     /// Does nothing until the storage has a group.
     fn attach_store(&mut self) -> Result<(), Error> {
         let (Some(store), Some(genesis)) = (&self.store, &self.identity.genesis) else { return Ok(()) };
-        let attached = attach(store.as_ref(), &mut self.app, &self.files, &self.identity, genesis, self.limits);
+        let attached = attach(
+            store.as_ref(),
+            &mut self.app,
+            &self.files,
+            &self.identity,
+            genesis,
+            self.limits,
+            self.takes_over_store,
+        );
         attached.map_err(|error| {
             let kind = if error.kind() == io::ErrorKind::InvalidInput { ErrorKind::Invalid } else { ErrorKind::Failed };
             kind.because(format_args!("opening the block store of {}", self.files), &error)
@@ -149,29 +163,70 @@ impl<A: App> Opened<A> {
     /// Applies the options to a storage without a group.
     fn prepare(&mut self, origin: &Origin) -> Result<(), Error> {
         let files = self.files.as_ref();
-        let invalid = |advice| Err(ErrorKind::Invalid.saying(format_args!("{files} has no group: {advice}")));
-        if self.has(RESTORING)? {
+        let invalid = |advice: &str| Err(ErrorKind::Invalid.saying(format_args!("{files} has no group: {advice}")));
+        let was_interrupted = self.has(RESTORING)?;
+        // Before anything can fail, so that a start without the option knows about the restore.
+        if (origin.backup.is_some() || was_interrupted) && !self.has(FROM_BACKUP)? {
+            files.replace(FROM_BACKUP, &[]).map_err(self.unwritable())?;
+        }
+        if was_interrupted {
             versions::remove(files).and_then(|()| files.remove(RESTORING)).map_err(self.unwritable())?;
         }
-        match origin {
-            Origin { lost: Some(_), .. } => {
-                return Err(recovery::refused(format_args!("{files} has no group; use the survivor's storage")));
-            }
-            Origin { backup: Some(_), lists_only_itself: false, .. } => {
-                return invalid("with `bootstrap_from`, list only this member, and add the others with `add_member`");
-            }
-            Origin { backup: Some(path), .. } => {
-                self.imported = Some(backup::import(path, &self.files, self.app.app_version(), &self.schema)?);
-            }
-            Origin { bootstraps: Some(false), lists_only_itself: true, .. } => {
-                return invalid("check the directory, list the members of the group to join, or bootstrap a new group");
-            }
-            Origin { bootstraps: None, lists_only_itself: true, .. } if files.blocks() => {
-                warn!(node = self.identity.node.0, advice = "call `Builder::bootstrap`", "implicit_bootstrap");
-            }
-            _ => {}
+        if origin.lost.is_some() {
+            return Err(recovery::refused(format_args!("{files} has no group; use the survivor's storage")));
         }
+        if origin.backup.is_some() && !origin.lists_only_itself {
+            return invalid("with `bootstrap_from`, list only this member, and add the others with `add_member`");
+        }
+        let is_implicit =
+            origin.lists_only_itself && origin.bootstraps.is_none() && origin.backup.is_none() && files.blocks();
+        let veto = self.veto(origin, is_implicit)?;
+        if let Some(veto) = veto.as_deref().filter(|_| origin.lists_only_itself) {
+            return invalid(veto);
+        }
+        if let Some(path) = &origin.backup {
+            self.imported = Some(backup::import(path, &self.files, self.app.app_version(), &self.schema)?);
+        } else if is_implicit {
+            warn!(node = self.identity.node.0, advice = "call `Builder::bootstrap`", "implicit_bootstrap");
+        }
+        self.bootstrap_veto = veto;
         Ok(())
+    }
+
+    /// The option or the evidence that speaks against a new group with this member, and what to do about it.
+    fn veto(&self, origin: &Origin, bootstraps_implicitly: bool) -> Result<Option<String>, Error> {
+        let member = NewMember { group: None, takes_over_store: self.takes_over_store, bootstraps_implicitly };
+        if let Some(objection) = self.objection_of_store(&member)? {
+            return Ok(Some(objection));
+        }
+        let veto = if origin.backup.is_some() {
+            None
+        } else if self.has(FROM_BACKUP)? {
+            Some(
+                "a restore has failed here: repeat the start with `bootstrap_from`, or empty the directory to give it up",
+            )
+        } else if origin.bootstraps == Some(false) {
+            Some(
+                "`bootstrap_if(false)` forbids a new one: check the directory and its volume, list the members of the \
+                 group to join, or allow the bootstrap on every listed member",
+            )
+        } else {
+            None
+        };
+        Ok(veto.map(str::to_owned))
+    }
+
+    /// Refuses the store of another group, before the storage records this one.
+    fn check_store_for(&self, genesis: &Membership) -> Result<(), Error> {
+        let group = Some(group_name(genesis).map_err(failed("naming the group"))?);
+        let member = NewMember { group, takes_over_store: self.takes_over_store, bootstraps_implicitly: false };
+        let Some(objection) = self.objection_of_store(&member)? else { return Ok(()) };
+        Err(ErrorKind::Invalid.saying(format_args!("{} can't join its group: {objection}", self.files)))
+    }
+
+    fn objection_of_store(&self, member: &NewMember) -> Result<Option<String>, Error> {
+        let Some(store) = &self.store else { return Ok(None) };
+        store.objection(member).map_err(failed(format!("opening the block store of {}", self.files)))
     }
 
     /// Applies the options to a storage with a group.
@@ -204,13 +259,19 @@ impl<A: App> Opened<A> {
 
     /// Records the group if it is new, and starts the log.
     pub(crate) fn join(mut self, genesis: Membership, observer: Arc<Observer>) -> Result<Joined<A>, Error> {
+        let is_new = self.identity.genesis.is_none();
+        if is_new {
+            self.check_store_for(&genesis)?;
+        }
         let has_imported_backup = self.imported.is_some();
         if let Some(imported) = self.imported.take() {
             backup::adopt(imported, &self.files, genesis.clone())?;
         }
         self.schema.record(self.files.as_ref());
-        let is_new = self.identity.genesis.is_none();
         if is_new {
+            if !has_imported_backup && self.has(FROM_BACKUP)? {
+                self.files.remove(FROM_BACKUP).map_err(self.unwritable())?;
+            }
             if self.store.is_some() {
                 mark_new(self.files.as_ref()).map_err(self.unwritable())?;
             }

@@ -48,7 +48,7 @@ pub struct Options {
     #[arg(long, value_name = "COUNT", default_value_t = 10_000)]
     max_log_entries: u64,
 
-    /// Create a new group with this member alone. Use it only for the first start
+    /// Create a new group of the listed members, which all need this flag. Use it only for the first start
     #[arg(long, group = "start")]
     bootstrap: bool,
 

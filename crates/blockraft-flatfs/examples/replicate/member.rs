@@ -37,7 +37,7 @@ pub(crate) async fn serve<L: LogStore>(
     let list = RedbTable::open(settings.raft.join("blocks.redb"))?;
     let node = RaftNode::builder(settings.id, CidBlocks::on_disk(store.clone(), list)?)
         .members(settings.members)
-        .bootstrap_if(settings.id == FIRST)
+        .bootstrap()
         .on_disk(settings.raft, open_log)
         .transport(Quic::from_secret(settings.secret)?)
         .start()

@@ -21,6 +21,8 @@ pub struct Attachment {
     pub member: NodeId,
     /// Whether the member was one of those that bootstrapped the group. Otherwise it joined later.
     pub is_founder: bool,
+    /// Whether the program has called [`take_over_store`](crate::Builder::take_over_store).
+    pub takes_over_store: bool,
     /// What the store has last [saved](StoreRecord::save). It is empty in a new directory, and `None` in one of blockraft 0.6
     /// or earlier.
     pub saved_record: Option<Vec<u8>>,
@@ -34,6 +36,18 @@ pub struct Attachment {
     pub request_timeout: Duration,
     /// The member's [`max_log_bytes`](crate::RaftConfig::max_log_bytes).
     pub max_log_bytes: u64,
+}
+
+/// A member on an empty storage, to which an [`ExternalStore`](crate::ExternalStore) may object.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct NewMember {
+    /// The [group](Attachment::group) that the member is about to record. `None` if it would bootstrap one.
+    pub group: Option<String>,
+    /// Whether the program has called [`take_over_store`](crate::Builder::take_over_store).
+    pub takes_over_store: bool,
+    /// Whether the member would bootstrap alone, although the program hasn't asked for that.
+    pub bootstraps_implicitly: bool,
 }
 
 /// A small record in the member's directory, which belongs to its store and isn't replicated.

@@ -31,6 +31,11 @@ pub(crate) struct StoreLimits {
     pub(crate) max_log_bytes: u64,
 }
 
+/// The name by which a store knows the group.
+pub(crate) fn group_name(genesis: &Membership) -> io::Result<String> {
+    Ok(HEXLOWER.encode(&encode(&birth(genesis).chain)?))
+}
+
 pub(crate) fn attach<A: App>(
     store: &dyn ExternalStore,
     app: &mut A,
@@ -38,11 +43,13 @@ pub(crate) fn attach<A: App>(
     identity: &Identity,
     genesis: &Membership,
     limits: StoreLimits,
+    takes_over_store: bool,
 ) -> io::Result<()> {
     store.attach(Attachment {
-        group: HEXLOWER.encode(&encode(&birth(genesis).chain)?),
+        group: group_name(genesis)?,
         member: identity.node,
         is_founder: genesis.incarnation(identity.node).is_some(),
+        takes_over_store,
         saved_record: read_record(files.as_ref())?,
         record: StoreRecord::new(files),
         saves_blocks: app.database().is_none() && app.local_snapshot().is_none(),

@@ -96,7 +96,7 @@ pub(crate) const RECEIVED: &str = "received.raft-tmp";
 /// The first snapshot of a group that starts from a backup. It becomes [`SNAPSHOT`] once the group is recorded.
 pub(crate) const RESTORING: &str = "restoring";
 
-/// An empty file, which records that this member bootstrapped its group from a backup.
+/// An empty file, which records that this member bootstrapped its group from a backup. Without a group, it has only tried to.
 pub(crate) const FROM_BACKUP: &str = "from-backup";
 
 /// Keeps this member fenced over restarts.

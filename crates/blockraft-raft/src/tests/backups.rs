@@ -134,6 +134,8 @@ async fn an_older_program_can_neither_begin_nor_finish_a_restore() {
 async fn an_abandoned_restore_leaves_no_group_version() {
     let directory = TempDir::new().unwrap();
     let (mut group, path) = lost_at_version_two(&directory).await;
+    let without_version = directory.path().join("without-version");
+    Group::planned(1).with_databases().started().await[1].backup(&without_version).await.unwrap();
     for changes in 0.. {
         group.host(1).lock().app_version = 2;
         group.storages.entry(1).or_default().cut_power_after(Some(changes));
@@ -142,7 +144,7 @@ async fn an_abandoned_restore_leaves_no_group_version() {
             break;
         }
         group.host(1).lock().app_version = 0;
-        group.start(1).await.unwrap();
+        group.start_with(1, |builder| builder.bootstrap_from(&without_version)).await.unwrap();
         assert_eq!(group[1].read(|list| list.numbers.len()).await.unwrap(), 0);
         group.wipe(1).await;
     }

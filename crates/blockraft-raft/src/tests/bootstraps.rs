@@ -1,4 +1,4 @@
-//! A single node bootstraps, and a second group that began by mistake gives way to the real one.
+//! Which members bootstrap, and how a second group that began by mistake gives way to the real one.
 
 use blockraft_types::NodeId;
 
@@ -24,6 +24,74 @@ async fn the_option_matters_only_on_an_empty_storage() {
         group.write(1, 1).await;
         group.check().await;
         group.crash(1).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_group_is_bootstrapped_with_a_member_that_forbids_it() {
+    for forbidding in [1, 3] {
+        let mut group = Group::planned(3);
+        for id in 1..=3 {
+            group.start_with(id, |builder| builder.bootstrap_if(id != forbidding)).await.unwrap();
+        }
+        assert_error(&group.stopped(forbidding).await, ErrorKind::Invalid, "`bootstrap_if(false)`");
+        assert_eq!(group[2].read(|_| ()).await.unwrap_err().kind(), ErrorKind::Unavailable);
+        group.start_with(forbidding, Builder::bootstrap).await.unwrap();
+        group.write(2, 1).await;
+        group.check().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_member_that_forbids_a_bootstrap_is_no_founder_even_while_it_keeps_waiting() {
+    let mut group = Group::planned(3);
+    // Member 3 can't rule out that member 2 has a group, so it keeps answering member 1.
+    group.network.disconnect(NodeId(2), NodeId(3));
+    for id in 1..=3 {
+        group.start_with(id, |builder| builder.bootstrap_if(id != 3)).await.unwrap();
+    }
+    pass(20_000).await;
+    assert_eq!(group[1].read(|_| ()).await.unwrap_err().kind(), ErrorKind::Unavailable);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_member_that_forbids_a_bootstrap_can_be_added() {
+    let mut group = Group::of(1).await;
+    group.listed.push(2);
+    group.start_with(2, |builder| builder.bootstrap_if(false)).await.unwrap();
+    group[1].add_member(NodeId(2), "host:2").await.unwrap();
+    group.write(2, 1).await;
+    group.check().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_restore_is_followed_by_no_empty_group() {
+    let directory = tempfile::tempdir().unwrap();
+    let missing = directory.path().join("backup");
+    let mut alone = Group::planned(1);
+    alone.start_with(1, |builder| builder.bootstrap_from(&missing)).await.unwrap_err();
+    assert_error(&alone.start_with(1, Builder::bootstrap).await.unwrap_err(), ErrorKind::Invalid, "restore has failed");
+
+    let mut three = Group::planned(3);
+    three.start_with(2, |builder| builder.bootstrap_from(&missing)).await.unwrap_err();
+    for id in 1..=3 {
+        three.start(id).await.unwrap();
+    }
+    assert_error(&three.stopped(2).await, ErrorKind::Invalid, "restore has failed");
+}
+
+#[cfg(seeded_bugs)]
+#[test]
+fn each_injected_bug_of_a_bootstrap_is_noticed() {
+    for (bug, test) in [
+        ("ForbiddenBootstrapOfSeveral", no_group_is_bootstrapped_with_a_member_that_forbids_it as fn()),
+        ("VetoHiddenFromPeers", a_member_that_forbids_a_bootstrap_is_no_founder_even_while_it_keeps_waiting),
+        ("FailedRestoreForgotten", a_failed_restore_is_followed_by_no_empty_group),
+    ] {
+        crate::planted::choose(Some(bug));
+        let noticed = std::panic::catch_unwind(test);
+        crate::planted::choose(None);
+        assert!(noticed.is_err(), "{bug}");
     }
 }
 

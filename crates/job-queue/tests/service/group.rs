@@ -36,7 +36,7 @@ impl Group {
     }
 
     pub(crate) fn start_three(&self, program: &str) -> [Member; 3] {
-        let members = [1, 2, 3].map(|id| self.start(program, id, &[1, 2, 3], &[]));
+        let members = [1, 2, 3].map(|id| self.start(program, id, &[1, 2, 3], &["--bootstrap"]));
         for member in &members {
             assert_eq!(member.voters(), json!([1, 2, 3]));
         }

@@ -1,0 +1,24 @@
+//! What a member's directory says, without opening it.
+
+use std::fs::File;
+use std::io;
+use std::path::Path;
+
+use crate::storage::backup_file::BackupFile;
+use crate::storage::checked_file;
+use crate::storage::identity::Identity;
+
+/// Whether a member was started in `directory`, and has never had a group. False if that can't be read. Blocks.
+#[must_use]
+pub fn has_never_joined(directory: &Path) -> bool {
+    read_identity(directory).is_ok_and(|identity| identity.genesis.is_none())
+}
+
+fn read_identity(directory: &Path) -> io::Result<Identity> {
+    let name = "identity";
+    let file = File::open(directory.join(name))?;
+    let length = file.metadata()?.len();
+    let file = BackupFile::new(file, length);
+    checked_file::verify(&file, name)?;
+    Ok(checked_file::open(&file, name)?.0)
+}
