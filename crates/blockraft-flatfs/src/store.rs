@@ -216,6 +216,10 @@ impl CidStore for Flatfs {
         flusher.flush(directory).map_err(|error| at(&directory.path, &error).into())
     }
 
+    async fn has_any(&self) -> Option<bool> {
+        self.cids().next().transpose().ok().map(|first| first.is_some())
+    }
+
     async fn owner(&self) -> StoreResult<Option<String>> {
         let directory = &self.shared.directory;
         label::read(directory).map_err(|error| at(&directory.path.join(OWNER), &error).into())

@@ -11,6 +11,7 @@ use blockraft_blocks::{Block, BlockStore, Lookup, Multihash, VouchedBlock};
 use bytes::Bytes;
 use cid::Cid;
 
+use crate::backend;
 use crate::cid_command::IDENTITY;
 use crate::cid_store::{CidStore, StoreResult};
 
@@ -104,6 +105,10 @@ impl CidStore for ByMultihash {
     /// The writes of a [`BlockStore`] are durable when they return.
     async fn flush(&self) -> StoreResult<()> {
         Ok(())
+    }
+
+    async fn has_any(&self) -> Option<bool> {
+        backend::Backend::has_any(&self.store).await
     }
 
     async fn owner(&self) -> StoreResult<Option<String>> {

@@ -1,45 +1,84 @@
 //! Reads and writes the label of a store, and the member's record of it. Everything here blocks.
 
+use core::sync::atomic::Ordering;
 use std::io;
 
-use blockraft_raft::Attachment;
+use blockraft_raft::{Attachment, NewMember};
 use tracing::{info, warn};
 
 use crate::backend::{Backend, is_refusal, parse_all};
-use crate::copies::{Record, group_of};
+use crate::copies::{Record, group_of, is_taken_over};
 use crate::key::Key;
 use crate::replica::Replica;
 use crate::rows::Set;
 
 impl<B: Backend> Replica<B> {
-    /// A new directory claims any store. Any other one refuses the store of another group.
+    /// Why a member on an empty storage must not have this store. It writes nothing.
+    pub(crate) fn objection(&self, member: &NewMember) -> io::Result<Option<String>> {
+        if let Some(label) = self.wait(self.store.owner())?.filter(|label| !label.is_empty()) {
+            return Ok(objection_to_label(&label, member.group.as_deref(), member.takes_over_store));
+        }
+        let is_unexpected =
+            member.bootstraps_implicitly && self.is_durable && self.wait(self.store.has_any()) == Some(true);
+        let advice = "its block store isn't empty: check the directory and its volume, or call `Builder::bootstrap`";
+        Ok(is_unexpected.then(|| advice.to_owned()))
+    }
+
+    /// Refuses the store of another group, unless a new directory takes it over.
     pub(crate) fn attach(&self, member: Attachment) -> io::Result<()> {
         let saved = Record::decode(member.saved_record.as_deref())?;
         let label = if self.is_durable { self.wait(self.store.owner())? } else { None };
-        let is_foreign = label.as_deref().and_then(group_of).is_some_and(|group| group != member.group);
-        if is_foreign && saved.as_ref().is_some_and(|record| record.label != label) {
-            return Err(io::Error::new(
-                io::ErrorKind::InvalidInput,
-                "the store belongs to another group: check its path and its volume, or delete its label (the file `_OWNER` \
-                 in a `Flatfs`) to refill it for this group",
-            ));
+        let foreign = label.as_deref().filter(|label| is_foreign(label, &member.group));
+        let refuse = |text| Err(io::Error::new(io::ErrorKind::InvalidInput, text));
+        match (foreign, &saved) {
+            (Some(_), Some(record)) if record.label != label => {
+                return refuse(format!(
+                    "the store belongs to another group: check its path and its volume, or {DELETE_LABEL} to refill it for \
+                     this group"
+                ));
+            }
+            (Some(label), None) => match objection_to_label(label, Some(&member.group), member.takes_over_store) {
+                Some(objection) => return refuse(objection),
+                None => warn!(label, "block_store_of_another_group_claimed"),
+            },
+            _ => {}
         }
         let is_new = saved.is_none();
-        if is_new && is_foreign {
-            warn!(label, "block_store_of_another_group_claimed");
-        }
-        let is_joining = self.is_durable && !member.saves_blocks && !member.is_founder;
-        let record = saved.unwrap_or_else(|| Record { is_joining, ..Record::default() });
+        let record = saved.unwrap_or_else(|| Record {
+            is_joining: self.is_durable && !member.saves_blocks && !member.is_founder,
+            may_delete_untracked: self.wait(self.store.has_any()) == Some(false),
+            ..Record::default()
+        });
+        let has_own_label = record.label == label && !record.has_run_unrecognised && foreign.is_none();
+        let has_outdated_mark = label.as_deref().is_some_and(|label| is_taken_over(label) != member.takes_over_store);
         self.copies.write().attach(&member, record, label.as_deref());
         self.member.set(member).map_err(|_| io::Error::other("the block store has a member already"))?;
-        if is_new {
+        if is_new || has_own_label && has_outdated_mark {
             return self.claim();
         }
         if self.copies.read().is_unrecognised() {
             warn!("block_store_not_recognised");
-            self.change_record(|record| record.has_run_unrecognised = true)?;
+            self.change_record(Record::note_unrecognised_store)?;
+        } else if self.copies.read().record().label != label {
+            // The saved states contain the blocks, so the member needs nothing from this store. Somebody else may.
+            self.change_record(|record| record.may_delete_untracked = false)?;
         }
         Ok(())
+    }
+
+    /// Lets `delete_untracked` delete files that this member has never listed, also those of an interrupted adoption.
+    pub(crate) fn give_up_untracked(&self) -> io::Result<()> {
+        self.identify_if_undecided()?;
+        self.change_record(|record| {
+            record.may_delete_untracked = true;
+            record.is_adopting &= self.adoptions.load(Ordering::Relaxed) > 0;
+        })
+    }
+
+    /// For calls that depend on the verdict, and may come before the task has reached one.
+    pub(crate) fn identify_if_undecided(&self) -> io::Result<()> {
+        let is_undecided = self.copies.read().is_undecided();
+        if is_undecided { self.identify() } else { Ok(()) }
     }
 
     /// Recognises a store without a label if it has any of the first blocks that it should have. If it should have none, the
@@ -76,7 +115,7 @@ impl<B: Backend> Replica<B> {
 
     fn disown(&self) -> io::Result<()> {
         warn!("block_store_not_recognised");
-        self.change_record(|record| record.has_run_unrecognised = true)?;
+        self.change_record(Record::note_unrecognised_store)?;
         self.copies.write().found_replaced();
         self.wake.notify_one();
         Ok(())
@@ -115,14 +154,37 @@ impl<B: Backend> Replica<B> {
     }
 
     fn save_record(&self, record: Record) -> io::Result<()> {
-        let Some(member) = self.member.get() else { return Ok(()) };
-        let is_first = member.saved_record.as_ref().is_some_and(Vec::is_empty);
-        if is_first || *self.copies.read().record() != record {
-            member.record.save(&record.encode()?)?;
+        if let Some(member) = self.member.get() {
+            let is_first = member.saved_record.as_ref().is_some_and(Vec::is_empty);
+            if is_first || *self.copies.read().record() != record {
+                member.record.save(&record.encode()?)?;
+            }
         }
         self.copies.write().recorded(record);
         Ok(())
     }
 }
+
+/// Why a new member of `group` must not claim a store with `label`. Any label, even a damaged one, speaks against a bootstrap.
+fn objection_to_label(label: &str, group: Option<&str>, takes_over: bool) -> Option<String> {
+    if group.is_some_and(|group| !is_foreign(label, group)) {
+        return None;
+    }
+    let remedy = match (takes_over, is_taken_over(label)) {
+        (true, false) => return None,
+        (false, false) => "start once with `take_over_store`".to_owned(),
+        (_, true) => format!("{DELETE_LABEL}, since `take_over_store` has been used on it already"),
+    };
+    Some(format!(
+        "its block store belongs to another group (`{label}`): check both paths, and that their volumes are mounted; to \
+         give that group's store up, {remedy}"
+    ))
+}
+
+fn is_foreign(label: &str, own_group: &str) -> bool {
+    group_of(label).is_some_and(|group| group != own_group)
+}
+
+const DELETE_LABEL: &str = "delete its label (the file `_OWNER` in a `Flatfs`)";
 
 const SAMPLE_BLOCKS: usize = 64;

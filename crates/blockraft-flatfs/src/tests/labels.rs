@@ -84,6 +84,15 @@ fn the_file_is_neither_a_block_nor_a_shard_directory() {
 }
 
 #[test]
+fn a_store_with_only_a_label_has_no_blocks() {
+    let (_directory, store) = new_store();
+    block_on(store.set_owner(LABEL)).unwrap();
+    assert_eq!(block_on(store.has_any()), Some(false));
+    put(&store, sample()).unwrap();
+    assert_eq!(block_on(store.has_any()), Some(true));
+}
+
+#[test]
 fn mutated_labels_cause_no_panic() {
     check_parser(&["group 7 member 1\n"], |bytes| label::parse(bytes).is_some());
 }

@@ -81,7 +81,13 @@ impl<B: Backend> Copies<B> {
         if self.ownership.record.is_adopting {
             return Err(io::Error::other(
                 "an adoption at this member hasn't finished, so untracked blocks may be the only copies: repeat `adopt`, or \
-                 call it without CIDs to give them up",
+                 call `give_up_untracked`",
+            ));
+        }
+        if !self.ownership.record.may_delete_untracked {
+            return Err(io::Error::other(
+                "this member's store may have blocks that it has never listed, and they may be the only copies: adopt those \
+                 that you need, and then call `give_up_untracked`",
             ));
         }
         let mut keys = Vec::new();

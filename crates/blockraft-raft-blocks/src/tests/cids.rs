@@ -125,6 +125,7 @@ pub(super) fn a_snapshot_holds_deleted_blocks_until_it_is_written() {
     let (mut blocks, store) = with([1, 2]);
     let (expected, snapshot) = (bytes(blocks.snapshot()), blocks.snapshot());
     assert_eq!([delete(1), delete(2), put(2)].map(|command| blocks.apply(command)), [true; 3]);
+    blocks.give_up_untracked().unwrap();
     blocks.delete_untracked([1, 2].map(cid)).unwrap();
     assert_eq!(bytes(snapshot), expected);
     store.assert_holds([2]);

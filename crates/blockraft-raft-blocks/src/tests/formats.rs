@@ -132,8 +132,12 @@ fn a_command_with_state_and_the_record_of_a_store_keep_their_bytes() {
     let golden = [&[68, 0, 0, 9, 1, 64][..], &key(7), &[1, 1, b'7']].concat();
     assert_eq!(bytes(Snapshot::of_items([command])).split_off(4), golden);
     let record = Record { label: Some("l".into()), claims: 3, is_joining: true, ..Record::default() };
-    assert_eq!(record.encode().unwrap(), [1, 1, 1, b'l', 3, 0, 1, 0]);
-    assert_eq!(Record::decode(Some(&[1, 1, 1, b'l', 3, 0, 1, 0, 99])).unwrap(), Some(record));
+    assert_eq!(record.encode().unwrap(), [1, 1, 1, b'l', 3, 0, 1, 0, 0]);
+    let of_release_0_7 = [1, 1, 1, b'l', 3, 0, 1, 0];
+    assert_eq!(Record::decode(Some(&of_release_0_7)).unwrap().as_ref(), Some(&record));
+    let record = Record { may_delete_untracked: true, ..record };
+    assert_eq!(record.encode().unwrap(), [1, 1, 1, b'l', 3, 0, 1, 0, 1]);
+    assert_eq!(Record::decode(Some(&[1, 1, 1, b'l', 3, 0, 1, 0, 1, 99])).unwrap(), Some(record));
 }
 
 #[test]

@@ -46,6 +46,7 @@ pub(super) fn the_copy_stays_until_its_last_cid_is_deleted_also_after_a_restart(
 pub(super) fn the_stores_own_listing_deletes_only_untracked_blocks() {
     let (blocks, store) = by_multihash([1, 2]);
     store.replace(by_multihash([1, 2, 3]).1.blocks());
+    blocks.give_up_untracked().unwrap();
     blocks.delete_untracked(store.blocks().into_keys()).unwrap();
     store.assert_holds([1, 2]);
 }

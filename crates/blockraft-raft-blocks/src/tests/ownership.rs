@@ -1,6 +1,6 @@
 //! A member notices a store that isn't its own, and gives no block up because of it.
 
-use blockraft_raft::{ErrorKind, NodeId};
+use blockraft_raft::{Builder, ErrorKind, NodeId};
 
 use crate::calls::BlockNode;
 use crate::tests::cids::with;
@@ -114,17 +114,20 @@ pub(super) async fn the_copies_in_the_store_of_another_member_are_verified() {
 }
 
 #[tokio::test(start_paused = true)]
-pub(super) async fn a_new_directory_claims_any_store_and_a_later_start_refuses_that_of_another_group() {
+pub(super) async fn a_member_refuses_its_store_after_another_group_has_taken_it_over() {
     let mut first = Group::planned(1);
     first.stores.insert(1, store(true));
     let mut first = first.started(3).await;
     first.shut_down(1).await;
-    let mut second = Group { seed: 7, ..Group::planned(1) };
+    let mut second: Group = Group { seed: 7, ..Group::planned(1) };
     second.stores.insert(1, first.store(1));
-    second.started(0).await.shut_down(1).await;
+    let blocks = second.app(1);
+    second.start_with(1, blocks, Builder::take_over_store).await.unwrap();
+    second.catch_up().await;
+    second.shut_down(1).await;
 
     let blocks = first.app(1);
-    let refusal = first.start_app(1, blocks).await.unwrap_err();
+    let refusal = first.start_with(1, blocks, Builder::take_over_store).await.unwrap_err();
     assert_eq!(refusal.kind(), ErrorKind::Invalid);
     assert_says(&refusal, "belongs to another group");
     first.store(1).0.lock().owner = None;

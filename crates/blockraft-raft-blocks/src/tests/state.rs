@@ -78,6 +78,8 @@ fn blocks_from_before_the_first_start_are_neither_served_nor_deleted_unasked() {
     assert_eq!((blocks.get(hash(1)).unwrap(), stored(&store)), (None, vec![1, 2, 3]));
     assert!(blocks.apply(Put(block(2))));
     assert!(blocks.untracked(None).unwrap().entries.iter().map(|listed| listed.multihash).eq([hash(1)]));
+    blocks.delete_untracked([hash(1)]).unwrap_err();
+    blocks.give_up_untracked().unwrap();
     blocks.delete_untracked([1, 2].map(hash)).unwrap();
     assert_eq!(stored(&store), [2, 3]);
 }

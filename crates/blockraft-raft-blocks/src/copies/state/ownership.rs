@@ -18,6 +18,8 @@ pub(crate) struct Record {
     pub(crate) is_joining: bool,
     /// Whether an adoption at this member has begun, and not ended with all of its blocks.
     pub(crate) is_adopting: bool,
+    /// Whether the store was empty when the member got it, or the caller has given up the files that were in it.
+    pub(crate) may_delete_untracked: bool,
 }
 
 impl Record {
@@ -27,7 +29,8 @@ impl Record {
         match saved {
             Some([]) => Ok(None),
             None => Ok(Some(Self::default())),
-            Some([VERSION, rest @ ..]) => postcard::from_bytes(rest).map(Some).map_err(|_| unknown()),
+            // The record of release 0.7.0 lacks the last field.
+            Some([VERSION, rest @ ..]) => postcard::from_bytes(&[rest, &[0]].concat()).map(Some).map_err(|_| unknown()),
             Some(_) => Err(unknown()),
         }
     }
@@ -38,13 +41,26 @@ impl Record {
 
     /// The label for the next claim.
     pub(crate) fn next_label(&self, member: &Attachment) -> String {
-        format!("{LABEL_START}{} member {} claim {}", member.group, member.member, self.claims + 1)
+        let mark = if member.takes_over_store { TAKEN_OVER } else { "" };
+        format!("{LABEL_START}{} member {} claim {}{mark}", member.group, member.member, self.claims + 1)
+    }
+
+    /// The store isn't the one that the member has claimed, so it may have any files.
+    pub(crate) const fn note_unrecognised_store(&mut self) {
+        self.has_run_unrecognised = true;
+        self.may_delete_untracked = false;
     }
 }
 
 /// The group that a label names.
 pub(crate) fn group_of(label: &str) -> Option<&str> {
     label.strip_prefix(LABEL_START)?.split(' ').next()
+}
+
+/// Whether the label's member last started with `take_over_store`. If that member loses its directory, the option is probably
+/// still there, so it doesn't count for such a store.
+pub(crate) fn is_taken_over(label: &str) -> bool {
+    label.ends_with(TAKEN_OVER)
 }
 
 #[derive(Default)]
@@ -93,3 +109,4 @@ impl Ownership {
 pub(crate) const VERSION: u8 = 1;
 
 pub(crate) const LABEL_START: &str = "blockraft group ";
+const TAKEN_OVER: &str = " taken over";
