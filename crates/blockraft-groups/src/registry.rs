@@ -14,6 +14,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use blockraft_platform::{open_lock_file, sync_directory, sync_parent, sync_with_ancestors};
+use blockraft_raft::has_never_joined;
 use blockraft_types::NodeId;
 use parking_lot::Mutex;
 use tracing::warn;
@@ -70,9 +71,11 @@ impl Registry {
         Ok(Self { root, records: Mutex::new(records), _lock: lock })
     }
 
+    /// Omits members without a group: a program that restarted them as if they had one could bootstrap an empty group.
     pub(crate) fn members(&self) -> Vec<(String, NodeId)> {
-        let records = self.records.lock();
-        records.iter().filter_map(|(group, record)| Some((group.clone(), record.stored?))).collect()
+        let records = self.records.lock().clone();
+        let stored = records.into_iter().filter_map(|(group, record)| Some((group, record.stored?)));
+        stored.filter(|(group, id)| !lacks_group(&self.path(group, MEMBER, *id))).collect()
     }
 
     /// Returns the directory of a member, which is created if the member is new. The caller has claimed the group.
@@ -145,6 +148,12 @@ fn parse(name: &str) -> Option<(&str, &str, NodeId)> {
     let (group, kind) = rest.rsplit_once('-')?;
     let id = digits.parse::<u64>().ok().filter(|id| id.to_string() == digits)?;
     ([MEMBER, DELETED].contains(&kind) && check_name(group).is_ok()).then_some((group, kind, NodeId(id)))
+}
+
+/// Whether a `RaftNode` was started in the directory, or in one directly below it, and has never had a group.
+fn lacks_group(directory: &Path) -> bool {
+    let mut children = fs::read_dir(directory).into_iter().flatten().flatten();
+    has_never_joined(directory) || children.any(|child| has_never_joined(&child.path()))
 }
 
 /// Whether a `RaftNode` has the directory open.
