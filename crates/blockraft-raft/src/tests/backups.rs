@@ -145,7 +145,7 @@ async fn an_abandoned_restore_leaves_no_group_version() {
         }
         group.host(1).lock().app_version = 0;
         group.start_with(1, |builder| builder.bootstrap_from(&without_version)).await.unwrap();
-        assert_eq!(group[1].read(|list| list.numbers.len()).await.unwrap(), 0);
+        assert_eq!(group[1].group_version(), 0);
         group.wipe(1).await;
     }
 }
