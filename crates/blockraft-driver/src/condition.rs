@@ -16,7 +16,7 @@ pub struct Condition {
     pub applied: LogIndex,
     /// Whether the log has reached seven eighths of its [limit](crate::AppendGate::log_bytes_max).
     pub is_log_full: bool,
-    /// Whether the [gate is obstructed](crate::AppendGate::is_obstructed).
+    /// Whether the [gate is obstructed](crate::AppendGate::is_obstructed), or the log has an unreadable entry.
     pub is_obstructed: bool,
     /// Leadership moves to the fit voter with the highest priority.
     #[doc(hidden)]
@@ -119,10 +119,15 @@ impl Reports {
 
     /// Whether `node` is known to be a good replacement for a healthy leader, which needs more than being fit.
     pub(crate) fn is_ready(&self, node: NodeId) -> bool {
+        self.members.contains_key(&node) && self.may_be_ready(node)
+    }
+
+    /// Like [`is_ready`](Self::is_ready), but also true for a member without a report.
+    pub(crate) fn may_be_ready(&self, node: NodeId) -> bool {
         let is_ready = |Report { tick, condition, lag, .. }: &Report| {
             !condition.declines_leadership && 3 * lag.age(*tick) <= self.tolerance
         };
-        self.is_fit(node) && self.members.get(&node).is_some_and(is_ready)
+        self.is_fit(node) && self.members.get(&node).is_none_or(is_ready)
     }
 
     pub(crate) fn priority(&self, node: NodeId) -> i32 {

@@ -3,9 +3,11 @@
 //! A voter must have been fit and up to date, without a break, for its probation. The probation doubles whenever the
 //! voter fails to take over, or its tenure ends early, whatever the cause. Every member counts for the others, so the
 //! count survives the voter's restarts, and doesn't depend on who leads next.
+//!
+//! The probation delays only such optional moves. A leader that must hand over now takes the best voter that is fit now.
 
 use core::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_core::Status;
 use blockraft_types::NodeId;
@@ -18,8 +20,8 @@ pub(crate) struct Preference {
     candidates: BTreeMap<NodeId, Candidate>,
     /// By member: the failed transfers and short tenures since its last long tenure.
     failures: BTreeMap<NodeId, u32>,
-    /// The target of the last transfer, which counts as failed until that member leads.
-    asked: Option<NodeId>,
+    /// The targets of the transfers since the leader changed. Each counts as failed until its target leads.
+    asked: BTreeSet<NodeId>,
     /// The last known leader, and the tick since which it is known.
     tenure: Option<(NodeId, u64)>,
 }
@@ -37,7 +39,7 @@ impl Preference {
         if self.tenure.is_some_and(|(known, _)| known == leader) {
             return;
         }
-        if self.asked.take() == Some(leader) {
+        if core::mem::take(&mut self.asked).contains(&leader) {
             self.failures.entry(leader).and_modify(|count| *count = count.saturating_sub(1));
         }
         match self.tenure.replace((leader, now)) {
@@ -77,22 +79,50 @@ impl Preference {
     /// A voter counts already when no more than a first probation is left. So a leader waits for the best voter instead
     /// of moving twice, but doesn't wait for one that keeps failing.
     pub(crate) fn best(&self, now: u64, successors: &[NodeId], reports: &Reports, least: i32) -> Option<(NodeId, u64)> {
-        let with_end = |node: &NodeId| {
-            let since = self.candidates.get(node).map(|candidate| candidate.fit_since).filter(|since| *since <= now)?;
-            let doublings = self.failures.get(node).map_or(0, |count| DOUBLINGS_MAX.min(*count));
-            Some((*node, since + (reports.tolerance << doublings)))
-        };
-        let better = successors.iter().filter(|node| least < reports.priority(**node)).filter_map(with_end);
+        let better = successors.iter().filter(|node| reports.priority(**node) > least);
         better
-            .filter(|(_, end)| *end <= now + reports.tolerance)
+            .filter_map(|node| Some((*node, self.near_end_of_probation(now, *node, reports)?)))
             .min_by_key(|(node, _)| Reverse(reports.priority(*node)))
+    }
+
+    /// The successor in `status` with the highest priority above `least`, for a handover that can't wait.
+    ///
+    /// Earlier tenures don't matter. Only a voter that has failed to take over from this very leader is passed over, so
+    /// that the next attempt goes to another one.
+    pub(crate) fn best_now(
+        &self,
+        now: u64,
+        status: &Status,
+        reports: &Reports,
+        timeout: u32,
+        least: i32,
+    ) -> Option<NodeId> {
+        let is_up_to_date = |node: NodeId| {
+            self.fit_since(now, node).is_some() || status.check_successor(node, status.commit_index, timeout).is_ok()
+        };
+        let has_failed = |node| self.asked.contains(&node) && self.near_end_of_probation(now, node, reports).is_none();
+        let better = status.successors(timeout).into_iter().filter(|node| reports.priority(*node) > least);
+        better
+            .filter(|node| reports.may_be_ready(*node) && is_up_to_date(*node) && !has_failed(*node))
+            .min_by_key(|node| Reverse(reports.priority(*node)))
+    }
+
+    fn fit_since(&self, now: u64, node: NodeId) -> Option<u64> {
+        self.candidates.get(&node).map(|candidate| candidate.fit_since).filter(|since| *since <= now)
+    }
+
+    /// The tick at which the probation of `node` ends, if no more than a first probation is left.
+    fn near_end_of_probation(&self, now: u64, node: NodeId, reports: &Reports) -> Option<u64> {
+        let doublings = self.failures.get(&node).map_or(0, |count| DOUBLINGS_MAX.min(*count));
+        Some(self.fit_since(now, node)? + (reports.tolerance << doublings))
+            .filter(|end| *end <= now + reports.tolerance)
     }
 
     /// Notes that this leader asks `to` to take over because of its priority.
     pub(crate) fn begin_transfer(&mut self, to: NodeId) {
         self.count_failure(to);
         self.restart_probation(to);
-        self.asked = Some(to);
+        self.asked.insert(to);
     }
 
     fn count_failure(&mut self, node: NodeId) {

@@ -25,10 +25,9 @@ impl<G: AppendGate> Replica<G> {
         let status = self.raft.status();
         let timeout = self.raft.election_ticks_max();
         self.preference.update(self.tick, &status, &self.reports, timeout);
-        let successors = status.successors(timeout);
-        let best = |least| self.preference.best(self.tick, &successors, &self.reports, least);
-        self.raft.prefer_successor(best(i32::MIN).map(|(node, _)| node));
-        let (to, _) = best(choice.priority).filter(|(_, probation_end)| *probation_end <= self.tick)?;
+        self.raft.prefer_successor(self.preference.best_now(self.tick, &status, &self.reports, timeout, i32::MIN));
+        let best = self.preference.best(self.tick, &status.successors(timeout), &self.reports, choice.priority);
+        let (to, _) = best.filter(|(_, probation_end)| *probation_end <= self.tick)?;
         let is_changing = status.membership.is_joint() || status.commit_index < status.membership_index;
         let must_stay = is_changing || status.transferring_to.is_some() || self.chosen_term == Some(self.role.term);
         if must_stay || status.check_successor(to, LogIndex::ZERO, timeout).is_err() {
@@ -50,8 +49,8 @@ impl<G: AppendGate> Replica<G> {
 
     /// The target of a handover that must happen now: `usual`, unless a successor in `status` has a higher priority.
     pub(super) fn prefer_to(&mut self, usual: NodeId, status: &Status) -> NodeId {
-        let successors = status.successors(self.raft.election_ticks_max());
-        let best = self.preference.best(self.tick, &successors, &self.reports, self.reports.priority(usual));
-        best.inspect(|(to, _)| self.preference.begin_transfer(*to)).map_or(usual, |(to, _)| to)
+        let timeout = self.raft.election_ticks_max();
+        let best = self.preference.best_now(self.tick, status, &self.reports, timeout, self.reports.priority(usual));
+        best.inspect(|to| self.preference.begin_transfer(*to)).unwrap_or(usual)
     }
 }

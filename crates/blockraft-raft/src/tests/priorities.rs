@@ -171,6 +171,20 @@ async fn a_leader_that_stops_or_is_removed_hands_over_to_the_next_priority() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_stopping_leader_prefers_a_member_whose_last_tenure_was_short() {
+    let mut group = group(&[1, 1, -1]).await;
+    pass(2_000).await;
+    for (leader, next) in [(1, 2), (2, 1)].repeat(4) {
+        group.shut_down(leader).await;
+        pass(100).await;
+        assert!(group[next].is_leader(), "member {leader} has stopped");
+        group.start(leader).await.unwrap();
+        group.check().await;
+        pass(2_000).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_explicit_transfer_holds_until_the_end_of_the_term() {
     for caller in 1..=3 {
         let mut group = settled(&[0, 1, 2]).await;
@@ -199,9 +213,10 @@ async fn an_explicit_transfer_to_the_leader_holds_too() {
 #[cfg(seeded_bugs)]
 #[test]
 fn each_mutation_of_a_priority_rule_is_caught() {
-    let tests: [(&str, fn()); 2] = [
+    let tests: [(&str, fn()); 3] = [
         ("ProbationNeverGrows", a_member_that_restarts_in_a_loop_soon_stops_getting_the_leadership),
         ("ExplicitTransferUndone", an_explicit_transfer_holds_until_the_end_of_the_term),
+        ("ProbationDelaysUrgentHandover", a_stopping_leader_prefers_a_member_whose_last_tenure_was_short),
     ];
     for (mutation, test) in tests {
         blockraft_driver::planted::choose(Some(mutation));
