@@ -4,6 +4,7 @@
 //! terms that all messages share are here as well (Raft paper, section 5.1).
 
 mod effects;
+mod points;
 
 use alloc::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +22,6 @@ use crate::election_clock::ElectionClock;
 use crate::follower::Follower;
 use crate::input::{BodyHead, ChangeTicket, Input, ProposalTicket, ReadTicket};
 use crate::leader::Leader;
-use crate::log_point::LogPoint;
 use crate::log_view::LogView;
 use crate::member::{Installation, Member, Memory};
 use crate::ready::{
@@ -564,18 +564,6 @@ impl Raft {
     #[must_use]
     pub fn storage_ticks_max(&self) -> u32 {
         self.member.storage_ticks_max()
-    }
-
-    /// The compacted end of the log.
-    #[must_use]
-    pub const fn anchor(&self) -> LogPoint {
-        self.member.log.anchor()
-    }
-
-    /// The term of the entry at `index`; `None` if the entry is compacted or missing.
-    #[must_use]
-    pub fn term_at(&self, index: LogIndex) -> Option<Term> {
-        self.member.log.term_at(index)
     }
 }
 

@@ -11,7 +11,7 @@ use std::sync::mpsc::{self, Receiver, Sender};
 use std::thread::{Builder, JoinHandle};
 use std::time::Instant;
 
-use blockraft_log::{Anchor, LogReader};
+use blockraft_log::{Anchor, LogReader, ReadError};
 use blockraft_types::{Entry, Position};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -327,8 +327,11 @@ impl<SM: StateMachine, E: Send + 'static> Applier<SM, E> {
         let mut next = range.first;
         while next <= range.last.index && !self.is_late() {
             let read = self.reader.entries(self.shared.group, next, range.last.index, READ_BYTES);
-            let entries = read.map_err(|source| StopReason::ReadFailed { source: Arc::new(source) })?;
-            let last = entries.last().expect("a log holds what is committed and not compacted").head.position.index;
+            let failed = |source| StopReason::ReadFailed { source: Arc::new(source) };
+            let entries = read.map_err(failed)?;
+            let missing =
+                || failed(ReadError::Damaged { group: self.shared.group, index: next, what: "it is missing" });
+            let last = entries.last().ok_or_else(missing)?.head.position.index;
             self.apply_entries(&entries)?;
             next = last.next();
         }

@@ -227,6 +227,18 @@ impl Compaction {
         (self.anchor < end).then_some(end)
     }
 
+    /// The last entry that the compaction under way is to drop.
+    pub(crate) const fn goal(&self) -> Option<LogIndex> {
+        if let Step::Compacting { through } = self.step { Some(through) } else { None }
+    }
+
+    /// Ends the compaction under way before its goal.
+    pub(crate) const fn give_up(&mut self) {
+        if self.goal().is_some() {
+            self.step = Step::Idle;
+        }
+    }
+
     /// The last entry to drop. The log can do without entries held by every member, entries older than the window, and
     /// entries that the gate wants dropped.
     fn through(&self, reach: Reach, wanted: Option<LogIndex>) -> LogIndex {
@@ -265,6 +277,11 @@ impl Compaction {
     pub(crate) fn reset(&mut self, anchor: LogIndex) {
         let Self { policy, limit, compacted_at, .. } = *self;
         *self = Self { policy, limit, compacted_at, ..Self::new(self.configured, anchor) };
+    }
+
+    /// The last entry that the log store has dropped.
+    pub(crate) const fn anchor(&self) -> LogIndex {
+        self.anchor
     }
 
     pub(crate) const fn entries(&self) -> u64 {

@@ -180,6 +180,7 @@ impl Driver {
         let inconsistent = |source| RestoreFailure::Inconsistent { group, source };
         let mut replica = Replica::new(config.replica, seed, restored, gate).map_err(inconsistent)?;
         replica.found(&log_sizes);
+        replica.set_first_applied(applied);
         replica.set_tolerance(TOLERANCE.as_nanos().div_ceil(config.tick.as_nanos().max(1)) as u64);
         if !stores_membership {
             replica.watch_memberships(first_change);
@@ -428,6 +429,7 @@ impl<O: Send, G: AppendGate> Loop<O, G> {
             Item::PeerDisconnected(peer) => Event::PeerDisconnected(peer),
             Item::Persisted(receipt) => Event::Persisted(receipt),
             Item::Compacted(anchor) => Event::Compacted { anchor },
+            Item::CompactionRefused { index, what } => Event::CompactionRefused { index, what },
             Item::EntriesRead { request, result } => Event::EntriesRead { request, result },
             Item::Applied(index) => Event::Applied { index },
             Item::Flushed(index) => Event::Flushed { index },
@@ -511,7 +513,7 @@ impl<O: Send, G: AppendGate> Loop<O, G> {
             Effect::Contradicted(source) => {
                 self.contradicted.get_or_insert(StopReason::LogContradicted { source });
             }
-            Effect::Alarm(alarm) => trace_alarm(&alarm, self.replica.condition()),
+            Effect::Alarm(alarm) => trace_alarm(&alarm, self.replica.condition(), self.replica.strands_follower()),
         }
     }
 

@@ -91,7 +91,8 @@ pub enum Effect {
     MembershipChanged(InForce),
     /// Flush the state machine; answer [`Flushed`](crate::Event::Flushed).
     Flush,
-    /// Compact the log, synced; answer [`Compacted`](crate::Event::Compacted).
+    /// Compact the log, synced; answer [`Compacted`](crate::Event::Compacted) or
+    /// [`CompactionRefused`](crate::Event::CompactionRefused).
     Compact {
         /// The last entry to drop.
         through: LogIndex,
@@ -136,7 +137,7 @@ pub enum Alarm {
         position: Position,
     },
     /// Entries for a follower couldn't be read from the log, or differ from the entries that the core meant. No append
-    /// was sent.
+    /// was sent. Raised at most once a minute.
     UnreadableRange {
         /// The follower.
         to: NodeId,
@@ -145,10 +146,17 @@ pub enum Alarm {
         /// The error.
         what: String,
     },
+    /// A compaction has met a damaged entry. A later one drops it.
+    UnreadableEntry {
+        /// The entry.
+        index: LogIndex,
+        /// The error.
+        what: String,
+    },
     /// The oldest persist batch has been under way for at least the longest election timeout.
     PersistStalled,
-    /// The leader asks another voter to lead, because its gate is obstructed, its log stays full, or its state machine
-    /// is far behind that voter's.
+    /// The leader asks another voter to lead, because its gate is obstructed, its log stays full or is damaged, or its
+    /// state machine is far behind that voter's.
     ObstructedLeader {
         /// The voter that is asked.
         to: NodeId,

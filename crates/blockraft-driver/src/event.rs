@@ -83,6 +83,13 @@ pub enum Event<E> {
         /// The new beginning of the log.
         anchor: Anchor,
     },
+    /// The log wasn't compacted, because the last entry to drop is damaged.
+    CompactionRefused {
+        /// The damaged entry.
+        index: LogIndex,
+        /// The error.
+        what: String,
+    },
     /// The transport has a connection to the peer.
     PeerConnected(NodeId),
     /// The transport lost the connection to the peer.

@@ -72,6 +72,7 @@ pub(crate) enum Item<O, E> {
     PeerDisconnected(NodeId),
     Persisted(PersistReceipt),
     Compacted(Anchor),
+    CompactionRefused { index: LogIndex, what: String },
     EntriesRead { request: RangeRead, result: RangeResult },
     Applied(LogIndex),
     Flushed(LogIndex),
@@ -264,6 +265,7 @@ impl<O, E> Inbox<O, E> {
 pub(crate) trait LogClient: Send + Sync {
     fn persisted(&self, receipt: PersistReceipt);
     fn compacted(&self, anchor: Anchor);
+    fn compaction_refused(&self, index: LogIndex, what: String);
     fn entries_read(&self, request: RangeRead, result: RangeResult);
     fn failed(&self, reason: StopReason);
 }
@@ -276,6 +278,10 @@ impl<O: Send, E: Send> LogClient for Inbox<O, E> {
 
     fn compacted(&self, anchor: Anchor) {
         let _ = self.push(Item::Compacted(anchor));
+    }
+
+    fn compaction_refused(&self, index: LogIndex, what: String) {
+        let _ = self.push(Item::CompactionRefused { index, what });
     }
 
     fn entries_read(&self, request: RangeRead, result: RangeResult) {

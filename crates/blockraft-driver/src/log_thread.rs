@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, SendError, Sender};
 use std::thread::{Builder, JoinHandle};
 
-use blockraft_log::{Anchor, Batch, LoadError, LogReader, LogState, LogStore};
+use blockraft_log::{Anchor, Batch, CompactError, LoadError, LogReader, LogState, LogStore};
 use blockraft_types::{GroupId, LogIndex};
 use parking_lot::{Mutex, MutexGuard};
 use thiserror::Error;
@@ -329,6 +329,12 @@ impl Writer {
             Ok(anchor) => {
                 if let Some(client) = self.clients.get(&group) {
                     client.compacted(anchor);
+                }
+            }
+            // The log is unchanged, and a compaction that ends at another entry can succeed.
+            Err(error @ CompactError::Damaged { index, .. }) => {
+                if let Some(client) = self.clients.get(&group) {
+                    client.compaction_refused(index, error.to_string());
                 }
             }
             Err(source) => self.fail(StopReason::CompactFailed { source: Arc::new(source) }),

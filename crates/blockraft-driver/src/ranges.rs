@@ -9,7 +9,7 @@ use blockraft_core::append_range::FillError;
 use blockraft_core::{AppendRange, AppendSent};
 use blockraft_log::{Anchor, ENTRY_OVERHEAD_BYTES, ReadError};
 use blockraft_types::message::AppendEntries;
-use blockraft_types::{ChainDigest, EntryHead, LogIndex};
+use blockraft_types::{ChainDigest, EntryHead, LogIndex, NodeId};
 use bytes::Bytes;
 
 use crate::body_cache::BodyCache;
@@ -20,7 +20,8 @@ use crate::effect::{RangeRead, RangeResult};
 pub(crate) struct Ranges {
     /// The log's compacted end, whose digest is in no entry any more.
     anchor: Anchor,
-    reading: BTreeMap<RangeRead, AppendRange>,
+    /// Each range with the first entry of its read.
+    reading: BTreeMap<RangeRead, (AppendRange, LogIndex)>,
     newest_read: RangeRead,
 }
 
@@ -28,8 +29,15 @@ pub(crate) struct Ranges {
 #[derive(Debug)]
 pub(crate) enum Plan {
     Send(AppendRange, Filled),
-    Read { request: RangeRead, first: LogIndex, last: LogIndex, bytes_max: u64 },
-    Refuse(AppendRange, Unfilled),
+    Read {
+        request: RangeRead,
+        to: NodeId,
+        first: LogIndex,
+        last: LogIndex,
+        bytes_max: u64,
+    },
+    /// With the first entry that was read for the range.
+    Refuse(AppendRange, LogIndex, Unfilled),
 }
 
 /// A message exactly as the core meant.
@@ -75,7 +83,7 @@ impl Ranges {
         if let (Some(chain), Some(run)) = (chain, run) {
             return match fill(&range, chain, run.map(|entry| (entry.head.clone(), entry.body.clone()))) {
                 Ok(filled) => Plan::Send(range, filled),
-                Err(error) => Plan::Refuse(range, Unfilled::Other(error)),
+                Err(error) => Plan::Refuse(range, first, Unfilled::Other(error)),
             };
         }
         // The digest at `prev` is in the entry there, so the read includes that entry.
@@ -83,8 +91,9 @@ impl Ranges {
         let (request, last) = (self.next_request(), range.last.min(durable).max(first));
         let entries = last.next().since(first);
         let bytes_max = range.bytes_max.saturating_add(entries.saturating_mul(ENTRY_OVERHEAD_BYTES));
-        self.reading.insert(request, range);
-        Plan::Read { request, first, last, bytes_max }
+        let to = range.to;
+        self.reading.insert(request, (range, first));
+        Plan::Read { request, to, first, last, bytes_max }
     }
 
     /// Entries were read, or couldn't be. `None` for a read that no range waits for any more.
@@ -95,10 +104,10 @@ impl Ranges {
         cache: &BodyCache,
         durable: LogIndex,
     ) -> Option<Plan> {
-        let mut range = self.reading.remove(&request)?;
+        let (mut range, first) = self.reading.remove(&request)?;
         let mut entries = match result {
             Ok(entries) => entries,
-            Err(error) => return Some(Plan::Refuse(range, Unfilled::Unreadable(error))),
+            Err(error) => return Some(Plan::Refuse(range, first, Unfilled::Unreadable(error))),
         };
         let chain = match self.prev_chain(&range, cache) {
             Some(chain) => {
@@ -108,7 +117,7 @@ impl Ranges {
             None if entries.first().is_some_and(|entry| entry.head.position == range.prev) => {
                 entries.remove(0).head.chain
             }
-            None => return Some(Plan::Refuse(range, Unfilled::Other(FillError::Empty))),
+            None => return Some(Plan::Refuse(range, first, Unfilled::Other(FillError::Empty))),
         };
         let mut bytes = 0_u64;
         let fitting = entries.iter().take_while(|entry| {
@@ -123,8 +132,13 @@ impl Ranges {
         }
         Some(match fill(&range, chain, entries.into_iter().map(|entry| (entry.head, entry.body))) {
             Ok(filled) => Plan::Send(range, filled),
-            Err(error) => Plan::Refuse(range, Unfilled::Other(error)),
+            Err(error) => Plan::Refuse(range, first, Unfilled::Other(error)),
         })
+    }
+
+    /// The read won't be made.
+    pub(crate) fn cancel(&mut self, request: RangeRead) {
+        self.reading.remove(&request);
     }
 
     /// The member lost the leadership: appends ordered before must not leave.

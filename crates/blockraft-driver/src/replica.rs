@@ -6,6 +6,7 @@
 mod beginning;
 mod ending;
 mod entries;
+mod healing;
 mod inquiry;
 mod limit;
 mod priorities;
@@ -30,6 +31,7 @@ use crate::body_cache::BodyCache;
 use crate::compaction::Compaction;
 use crate::condition::Reports;
 use crate::config::ReplicaOptions;
+use crate::damage::Damage;
 use crate::effect::{Alarm, Effect};
 use crate::event::Event;
 use crate::gate::{AppendGate, GateChanges, HeldChange, LogEvent};
@@ -62,6 +64,9 @@ pub struct Replica<G: AppendGate> {
     cache: BodyCache,
     held: HeldAppends,
     ranges: Ranges,
+    damage: Damage,
+    /// The last applied entry at the start, whose digest the core may lack.
+    first_applied: Option<Anchor>,
     compaction: Compaction,
     retention: Retention,
     stuck: StuckFollowers,
@@ -147,6 +152,8 @@ impl<G: AppendGate> Replica<G> {
             cache: BodyCache::new(options.recent_bytes_max, options.recent_entries_max),
             held: HeldAppends::new(options.held_bytes_max),
             ranges: Ranges::new(anchor),
+            damage: Damage::default(),
+            first_applied: None,
             compaction,
             stuck: StuckFollowers::default(),
             inquiry: Inquiry::default(),
@@ -186,16 +193,12 @@ impl<G: AppendGate> Replica<G> {
             Event::Read { ticket } => self.raft.step(Input::Read { ticket }),
             Event::TransferLeadership { to } => self.raft.step(Input::TransferLeadership { to }),
             Event::Persisted(receipt) => self.persisted(receipt),
-            Event::EntriesRead { request, result } => {
-                self.look_on(request, &result);
-                if let Some(plan) = self.ranges.read(request, result, &self.cache, self.durable) {
-                    self.perform(plan);
-                }
-            }
+            Event::EntriesRead { request, result } => self.entries_read(request, result),
             Event::Applied { index } => self.take_applied(index),
             Event::Flushed { index } => self.flushed(index),
             Event::Installed { anchor } => self.installed(anchor),
             Event::Compacted { anchor } => self.compacted(anchor),
+            Event::CompactionRefused { index, what } => self.compaction_refused(index, what),
             Event::PeerConnected(peer) => self.gate.observe(LogEvent::PeerConnected(peer)),
             Event::PeerDisconnected(peer) => {
                 self.gate.observe(LogEvent::PeerDisconnected(peer));
@@ -247,6 +250,7 @@ impl<G: AppendGate> Replica<G> {
             held_dropped: self.held.dropped(),
             waiting_proposals: self.waiting.len(),
             range_reads: self.ranges.reading(),
+            stranded: self.damage.stranded(),
             persists_inflight: self.persists.len(),
             persist_stalls: self.persists.stalls(),
             messages_dropped: 0,
@@ -296,6 +300,7 @@ impl<G: AppendGate> Replica<G> {
         if self.tick.is_multiple_of(COMPACTION_TICKS) {
             let wanted = if self.tick.is_multiple_of(WANTED_TICKS) { self.compaction_wanted() } else { None };
             self.flush_if_due(wanted);
+            self.skip_lasting_damage();
         }
     }
 
@@ -556,6 +561,7 @@ impl<G: AppendGate> Replica<G> {
     fn change_role(&mut self, role: RoleStatus) {
         if role.role != Role::Leader || role.term != self.role.term {
             self.ranges.clear();
+            self.damage.forget_followers();
         }
         self.role = role;
         self.effects.push(Effect::RoleChanged(role));

@@ -1,5 +1,7 @@
 //! A member seen from outside, for people and metrics.
 
+use std::collections::BTreeMap;
+
 use blockraft_core::Status;
 use blockraft_types::{GroupId, LogIndex, NodeId, Position, Role, Term};
 
@@ -24,6 +26,8 @@ pub struct DriverStatus {
     pub waiting_proposals: usize,
     /// Appends that wait for entries from the log.
     pub range_reads: usize,
+    /// The followers whose next entry this leader can't read from its log, each with the error.
+    pub stranded: BTreeMap<NodeId, String>,
     /// Persist batches on their way to the disk.
     pub persists_inflight: usize,
     /// How often the oldest persist batch was under way for at least the longest election timeout, since the start.

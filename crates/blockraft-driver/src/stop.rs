@@ -46,8 +46,8 @@ pub enum StopReason {
         #[source]
         source: Arc<InstallError>,
     },
-    /// Committed entries can't be read back from the log.
-    #[error("committed entries can't be read back")]
+    /// Committed entries can't be read back from the log before they are applied. The other members go on without this one.
+    #[error("committed entries can't be read back (check the disk, and replace this member if it doesn't start again)")]
     ReadFailed {
         /// The log's error.
         #[source]

@@ -103,10 +103,13 @@ impl FileLog {
         let Some(wanted) = next_oldest(&self.reader.index.read()) else { return Ok(()) };
         // In proportion to the new garbage, so that large compactions don't outrun the copying.
         let ranges = entries_before(&self.reader.index.read(), wanted, self.copy_bytes.max(dropped_bytes / 4));
-        for (group, mut first, last) in ranges {
+        'ranges: for (group, mut first, last) in ranges {
             while first <= last {
-                let entries = self.reader.entries(group, first, last, self.copy_bytes);
-                let entries = entries.map_err(|error| self.fail(error))?;
+                let entries = match self.reader.entries(group, first, last, self.copy_bytes) {
+                    // The copy only frees space sooner. The segment stays until a compaction drops the damaged entry.
+                    Err(ReadError::Damaged { .. }) => break 'ranges,
+                    entries => entries.map_err(|error| self.fail(error))?,
+                };
                 first = first.plus(entries.len() as u64);
                 let state = self.groups.get(&group).expect("the index has the same groups").clone();
                 self.write(vec![Change { group, state, entries: entries.iter().collect() }])?;

@@ -1,7 +1,7 @@
 //! A log in memory, on a simulated disk that survives the process and can lose power.
 
 use core::panic::{RefUnwindSafe, UnwindSafe};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::convert::Infallible;
 use std::sync::Arc;
 
@@ -71,6 +71,8 @@ struct GroupLog {
     state: LogState,
     /// The entries from `state.anchor.position.index + 1` on.
     entries: VecDeque<Entry>,
+    /// Those that can't be read.
+    damaged: BTreeSet<LogIndex>,
 }
 
 /// The power was cut, or another log was opened on the same disk.
@@ -134,6 +136,28 @@ impl MemoryDisk {
         }
     }
 
+    /// Makes the entry at `index` unreadable in every log that has it, until it leaves that log.
+    ///
+    /// As in a log on a real disk, a compaction can't end at that entry either.
+    pub fn damage(&self, index: LogIndex) {
+        for log in self.platter.lock().groups.values_mut() {
+            if index > log.state.anchor.position.index && index <= log.state.last.position.index {
+                log.damaged.insert(index);
+            }
+        }
+    }
+
+    /// Whether a log still has a [damaged](Self::damage) entry.
+    #[must_use]
+    pub fn is_damaged(&self) -> bool {
+        self.platter.lock().groups.values().any(|log| !log.damaged.is_empty())
+    }
+
+    /// Makes all [damaged](Self::damage) entries readable again.
+    pub fn repair(&self) {
+        self.platter.lock().groups.values_mut().for_each(|log| log.damaged.clear());
+    }
+
     /// Sets how the disk treats syncs from now on.
     ///
     /// Once syncs are honoured again, the next write makes all data durable.
@@ -164,7 +188,7 @@ impl LogStore for MemoryLog {
             return Err(CreateGroupError::Exists { group });
         }
         let state = LogState::empty(Default::default(), anchor);
-        platter.groups.insert(group, GroupLog { state, entries: VecDeque::new() });
+        platter.groups.insert(group, GroupLog { state, entries: VecDeque::new(), damaged: BTreeSet::new() });
         platter.sync();
         self.totals.syncs += 1;
         Ok(())
@@ -208,7 +232,11 @@ impl LogStore for MemoryLog {
         if through <= anchor.position.index {
             return Ok(anchor);
         }
+        if log.damaged.contains(&through) {
+            return Err(CompactError::Damaged { group, index: through, what: INJECTED_DAMAGE });
+        }
         let anchor = log.anchor_at(through);
+        log.damaged.retain(|index| *index > through);
         log.entries.drain(..log.offset(through.next()));
         log.state.compact(anchor);
         platter.sync();
@@ -220,6 +248,7 @@ impl LogStore for MemoryLog {
         let mut platter = self.view.live().map_err(|Dead| ResetError::Poisoned)?;
         let log = platter.groups.get_mut(&group).ok_or(ResetError::UnknownGroup { group })?;
         log.entries.clear();
+        log.damaged.clear();
         log.state.reset(anchor);
         platter.sync();
         self.totals.syncs += 1;
@@ -257,6 +286,10 @@ impl LogReader for View {
             if last < entry.head.position.index || !fits {
                 break;
             }
+            let index = entry.head.position.index;
+            if log.damaged.contains(&index) {
+                return Err(ReadError::Damaged { group, index, what: INJECTED_DAMAGE });
+            }
             budget = budget.saturating_sub(cost);
             entries.push(entry.clone());
         }
@@ -283,6 +316,7 @@ impl GroupLog {
     fn write(&mut self, truncate_from: Option<LogIndex>, entries: Vec<Entry>) {
         if let Some(from) = truncate_from {
             self.entries.truncate(self.offset(from));
+            self.damaged.retain(|index| *index < from);
         }
         self.entries.extend(entries);
     }
@@ -332,3 +366,5 @@ fn admitted(
 fn bytes(entries: &[Entry]) -> u64 {
     entries.iter().map(|entry| u64::from(entry.head.body_bytes) + ENTRY_OVERHEAD_BYTES).sum()
 }
+
+const INJECTED_DAMAGE: &str = "injected damage";

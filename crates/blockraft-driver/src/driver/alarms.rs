@@ -5,11 +5,12 @@ use tracing::{error, warn};
 use crate::condition::Condition;
 use crate::effect::Alarm;
 
-pub(super) fn trace_alarm(alarm: &Alarm, own: Condition) {
+pub(super) fn trace_alarm(alarm: &Alarm, own: Condition, strands_follower: bool) {
     match alarm {
         Alarm::PersistStalled => warn!(target: TARGET, "stalled_persist"),
         Alarm::ObstructedLeader { to } => {
             let reason = match own {
+                _ if strands_follower => "the log has an unreadable entry that a follower needs",
                 Condition { is_log_full: true, .. } => "the log is full",
                 Condition { is_obstructed: true, .. } => "payloads or snapshots can't be stored",
                 Condition { .. } => "the state machine is behind",
@@ -19,6 +20,7 @@ pub(super) fn trace_alarm(alarm: &Alarm, own: Condition) {
         Alarm::UnreadableRange { to, first, what } => {
             warn!(target: TARGET, peer = to.0, first = first.0, what, "unreadable_range");
         }
+        Alarm::UnreadableEntry { index, what } => warn!(target: TARGET, index = index.0, what, "unreadable_entry"),
         Alarm::ForeignBody { from, position } => error!(target: TARGET, peer = from.0, %position, "foreign_body"),
         Alarm::UnstoredMembership { index } => {
             let remedy =

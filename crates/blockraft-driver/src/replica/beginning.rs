@@ -1,6 +1,6 @@
 //! The beginning of the log: compaction, and snapshots that replace the log.
 
-use blockraft_core::{Input, LogPoint, Snapshot};
+use blockraft_core::{Input, Snapshot};
 use blockraft_log::Anchor;
 use blockraft_types::LogIndex;
 
@@ -20,11 +20,13 @@ impl<G: AppendGate> Replica<G> {
         self.effects.extend(self.retention.watch_memberships(first).map(Effect::Alarm));
     }
 
-    /// The entry that has to leave the log soon, for the sake of the gate or of a stuck follower.
+    /// The entry that has to leave the log soon, for the sake of the gate, of a stuck follower, or of a damaged log.
     pub(super) fn compaction_wanted(&mut self) -> Option<LogIndex> {
         let overdue = |patience| self.stuck.overdue(self.tick, &self.raft.status(), patience);
         let stuck = self.gate.held_ticks_max().and_then(overdue);
-        self.gate.compaction_wanted().max(stuck.filter(|index| *index <= self.gate.compaction_floor()))
+        let stuck = stuck.filter(|index| *index <= self.gate.compaction_floor());
+        // A compaction begins only if it can reach the wanted entry, and the gate's entry may be out of reach.
+        self.healing_goal().or_else(|| self.gate.compaction_wanted().max(stuck))
     }
 
     /// Lets the core judge a snapshot, and drops the state that the snapshot replaces.
@@ -50,6 +52,7 @@ impl<G: AppendGate> Replica<G> {
         self.handed = point.position.index;
         self.durable = self.raft.durable_index();
         self.ranges.clear();
+        self.damage.remove(|_| true);
         self.ranges.set_anchor(anchor);
         self.compaction.reset(point.position.index);
     }
@@ -84,12 +87,12 @@ impl<G: AppendGate> Replica<G> {
 
     pub(super) fn compacted(&mut self, anchor: Anchor) {
         // A snapshot may have taken the log's place meanwhile.
-        if anchor.position.index < self.raft.anchor().position.index {
+        if anchor.position.index < self.compaction.anchor() {
             return;
         }
-        self.ranges.set_anchor(anchor);
+        self.begin_log_after(anchor);
         self.compaction.compacted(anchor.position.index);
-        self.raft.step(Input::Compacted(LogPoint { position: anchor.position, chain: anchor.chain }));
+        self.damage.remove(|index| index <= anchor.position.index);
         self.gate.observe(LogEvent::Compacted { through: anchor.position.index });
         self.compact_further();
         self.release_if_there_is_space();
@@ -97,15 +100,27 @@ impl<G: AppendGate> Replica<G> {
 
     /// Drops the next few entries. The log writes the waiting batches between two steps.
     fn compact_further(&mut self) {
-        if let Some(through) = self.compaction.next_step(self.reach().limit) {
+        let limit = self.reach().limit;
+        let Some(step) = self.compaction.next_step(limit) else { return };
+        let goal = self.compaction.goal().map_or(step, |goal| goal.min(limit));
+        // One step passes all damage, because a log store may read the entries that a step ends at or leaves behind.
+        let passes_damage = self.damage.first().is_some_and(|first| first <= goal);
+        let through = if passes_damage { self.damage.last_intact(goal) } else { step };
+        if through > self.compaction.anchor() {
             self.effects.push(Effect::Compact { through });
+        } else {
+            self.compaction.give_up();
         }
     }
 
-    /// How far the log may be compacted: through entries that are applied and that the gate doesn't need any more.
+    /// How far the log can be compacted. A compaction can't end at a damaged entry.
     pub(super) fn reach(&self) -> Reach {
+        Reach { limit: self.damage.last_intact(self.droppable_through()), held_by_all: self.raft.held_by_all() }
+    }
+
+    /// The last entry that is applied, and that neither the gate nor a member without snapshots needs.
+    pub(super) fn droppable_through(&self) -> LogIndex {
         let limit = self.raft.compactable_through().min(self.gate.compaction_floor()).min(self.backlog.applied());
-        let held_by_all = self.raft.held_by_all();
-        Reach { limit: limit.min(self.retention.floor(held_by_all)), held_by_all }
+        limit.min(self.retention.floor(self.raft.held_by_all()))
     }
 }

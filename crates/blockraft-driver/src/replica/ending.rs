@@ -19,7 +19,8 @@ impl<G: AppendGate> Replica<G> {
         if !self.handover.is_retry_due(self.tick) {
             return;
         }
-        let is_obstructed = self.gate.is_obstructed() && self.handover.is_due(self.tick, self.role.term);
+        let fails_a_duty = self.gate.is_obstructed() || self.strands_follower();
+        let is_obstructed = fails_a_duty && self.handover.is_due(self.tick, self.role.term);
         let is_full = self.ticks_past_tolerance().is_some();
         if !is_obstructed && !is_full && faster.is_empty() {
             return;
@@ -33,6 +34,11 @@ impl<G: AppendGate> Replica<G> {
         let to = self.prefer_to(to, &status);
         self.raft.step(Input::TransferLeadership { to });
         self.effects.push(Effect::Alarm(Alarm::ObstructedLeader { to }));
+    }
+
+    /// Whether a follower waits for an entry that this leader can't read.
+    pub(crate) fn strands_follower(&self) -> bool {
+        self.damage.first_awaited().is_some()
     }
 
     /// The members whose state machines have been ahead of this one's for longer than the gate allows.

@@ -19,6 +19,7 @@ impl<G: AppendGate> Replica<G> {
         }
         if let Some(from) = truncate_from {
             self.compaction.truncated(from);
+            self.damage.remove(|index| index >= from);
             self.gate.observe(LogEvent::Truncated { from });
         }
         let mut proposed = Vec::with_capacity(self.accepted.len().min(heads.len()));

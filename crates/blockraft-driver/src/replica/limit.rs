@@ -13,7 +13,7 @@ impl<G: AppendGate> Replica<G> {
         Condition {
             applied: self.backlog.applied(),
             is_log_full: self.is_log_nearly_full(),
-            is_obstructed: self.gate.is_obstructed(),
+            is_obstructed: self.gate.is_obstructed() || self.damage.first().is_some(),
             ..Condition::default()
         }
     }

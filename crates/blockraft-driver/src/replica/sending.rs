@@ -4,7 +4,7 @@ use blockraft_core::{AppendRange, Input};
 use blockraft_log::ReadError;
 use blockraft_types::{Message, Role};
 
-use crate::effect::{Alarm, Effect};
+use crate::effect::{Alarm, Effect, RangeRead, RangeResult};
 use crate::gate::AppendGate;
 use crate::ranges::{Filled, Plan, Unfilled};
 use crate::replica::Replica;
@@ -17,26 +17,52 @@ impl<G: AppendGate> Replica<G> {
         }
     }
 
-    pub(super) fn perform(&mut self, plan: Plan) {
+    pub(super) fn entries_read(&mut self, request: RangeRead, result: RangeResult) {
+        self.look_on(request, &result);
+        let Some(plan) = self.take_entries(request, result) else { return };
+        self.perform(plan);
+    }
+
+    fn take_entries(&mut self, request: RangeRead, result: RangeResult) -> Option<Plan> {
+        let ends = result.as_ref().ok().and_then(|entries| entries.first().zip(entries.last()));
+        let read = ends.map(|(first, last)| first.head.position.index..=last.head.position.index);
+        let plan = self.ranges.read(request, result, &self.cache, self.durable)?;
+        if let Some(read) = read.filter(|_| !matches!(plan, Plan::Refuse(..))) {
+            self.damage.remove(|index| read.contains(&index));
+        }
+        Some(plan)
+    }
+
+    fn perform(&mut self, plan: Plan) {
         match plan {
             Plan::Send(range, Filled { message, bodies, sent }) => {
                 self.effects.push(Effect::Send { to: range.to, message: Message::AppendEntries(message), bodies });
                 self.raft.step(Input::AppendSent(sent));
                 self.raft.recycle_range(range);
             }
-            Plan::Read { request, first, last, bytes_max } => {
-                self.effects.push(Effect::ReadEntries { request, first, last, bytes_max });
+            Plan::Read { request, to, first, last, bytes_max } => {
+                if let Some(last) = self.damage.limit_read(self.tick, to, first, last) {
+                    self.effects.push(Effect::ReadEntries { request, first, last, bytes_max });
+                } else {
+                    self.ranges.cancel(request);
+                    self.raft.step(Input::Unreachable { peer: to });
+                }
             }
-            Plan::Refuse(range, unfilled) => {
+            Plan::Refuse(range, first, unfilled) => {
                 self.raft.step(Input::Unreachable { peer: range.to });
-                let what = match unfilled {
+                let (index, what) = match unfilled {
                     // The core will soon hear of the compaction and act by itself.
                     Unfilled::Unreadable(ReadError::Compacted { .. }) => return,
-                    Unfilled::Unreadable(error) => error.to_string(),
-                    Unfilled::Other(error) => error.to_string(),
+                    Unfilled::Unreadable(error @ ReadError::Damaged { index, .. }) => (index, error.to_string()),
+                    Unfilled::Unreadable(ReadError::Failed { source, .. }) => {
+                        (first, format!("the log can't be read from entry {first} on: {source}"))
+                    }
+                    Unfilled::Unreadable(error) => (first, error.to_string()),
+                    Unfilled::Other(error) => (first, error.to_string()),
                 };
-                let first = range.prev.index.next();
-                self.effects.push(Effect::Alarm(Alarm::UnreadableRange { to: range.to, first, what }));
+                if self.note_damage(index, &what) {
+                    self.effects.push(Effect::Alarm(Alarm::UnreadableRange { to: range.to, first, what }));
+                }
             }
         }
     }

@@ -11,6 +11,7 @@ use blockraft_types::{
 use bytes::Bytes;
 
 use crate::body_cache::BodyCache;
+use crate::damage::Damage;
 use crate::event::Event;
 use crate::ranges::{Plan, Ranges};
 use crate::tests::cluster::{Cluster, Node, tight};
@@ -106,6 +107,21 @@ fn bodies_of_another_term_never_leave_in_an_append() {
     assert!(level(&cluster), "the next reading is good");
 }
 
+#[test]
+fn an_entry_that_stays_damaged_is_read_ever_more_rarely_and_reported_once_a_minute() {
+    let (mut damage, index, last) = (Damage::default(), LogIndex(7), LogIndex(20));
+    let (mut reads, mut alarms) = (0, 0);
+    for now in 0..60_000 {
+        if damage.limit_read(now, NodeId(2), index, last).is_some() {
+            reads += 1;
+            alarms += u32::from(damage.add(now, index, "a flipped bit".to_owned()));
+        }
+    }
+    assert!((10..=20).contains(&reads) && (5..=10).contains(&alarms), "{reads} reads, {alarms} alarms in ten minutes");
+    assert_eq!(damage.limit_read(0, NodeId(3), LogIndex(2), last), Some(LogIndex(6)), "earlier entries are sent");
+    assert_eq!(Vec::from_iter(damage.stranded()), [(NodeId(2), "a flipped bit".to_owned())]);
+}
+
 /// The read includes the entry before the range, for its digest. If that entry is large, no other entry fits into the
 /// read: the range has to be read next, or the follower would stay behind for ever.
 #[test]
@@ -138,7 +154,7 @@ fn a_large_entry_before_the_range_doesnt_keep_the_range_from_being_read() {
     let mut plan = ranges.plan(range, &nothing, LogIndex(3));
     for _ in 0..3 {
         plan = match plan {
-            Plan::Read { request, first, last, bytes_max } => {
+            Plan::Read { request, first, last, bytes_max, .. } => {
                 // As many entries as the budget allows, and at least one.
                 let fitting = (bytes_max / 10_100).max(1) as usize;
                 let wanted = &entries[first.0 as usize - 1..last.0 as usize];
@@ -149,7 +165,7 @@ fn a_large_entry_before_the_range_doesnt_keep_the_range_from_being_read() {
                 assert_eq!(filled.message.heads, [entries[1].head.clone()]);
                 return;
             }
-            Plan::Refuse(_, unfilled) => panic!("{unfilled:?}"),
+            Plan::Refuse(.., unfilled) => panic!("{unfilled:?}"),
         };
     }
     panic!("{plan:?}");

@@ -1,8 +1,10 @@
 //! The writes, syncs and disk space that the log takes.
 
+use std::io::IoSlice;
 use std::sync::Arc;
 
 use blockraft_log::LogStore;
+use blockraft_log_directory::Volume;
 use blockraft_types::{LogIndex, Term};
 
 use super::disk::{Call, Disk};
@@ -103,6 +105,22 @@ fn opening_deletes_all_old_segments() {
     drop(log);
     disk.open_log(SEGMENT_BYTES).unwrap();
     assert_eq!(segments(&disk), 1);
+}
+
+#[test]
+fn a_damaged_entry_keeps_its_segment_until_it_is_dropped_and_fails_no_compaction() {
+    let (disk, mut log) = two_groups(SEGMENT_BYTES);
+    append(&mut log, IDLE, 500).unwrap();
+    let (name, bytes) = disk.files().into_iter().find(|(name, _)| name.ends_with(".segment")).unwrap();
+    let body = bytes.windows(500).position(|window| window == [3; 500]).unwrap();
+    disk.open(&name).unwrap().write_at(&mut [IoSlice::new(&[0])], body as u64 + 100).unwrap();
+    (0..50).for_each(|_| append_and_compact(&mut log, 3));
+    assert!(disk.files().contains_key(&name));
+    append(&mut log, IDLE, 500).unwrap();
+    log.compact(IDLE, LogIndex(4)).unwrap();
+    (0..50).for_each(|_| append_and_compact(&mut log, 3));
+    assert!(segments(&disk) <= 4);
+    assert_eq!(content(&disk.open_log(SEGMENT_BYTES).unwrap()).len(), 2);
 }
 
 #[test]

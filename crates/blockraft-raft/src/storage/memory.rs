@@ -59,6 +59,13 @@ impl MemoryStorage {
         self.content.lock().changes_until_power_cut.is_some()
     }
 
+    /// The disk of the log, on which a test can damage entries.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn log_disk(&self) -> &MemoryDisk {
+        &self.log
+    }
+
     /// From the next start on, the member awaits `delay` before each piece of work, as if a thread did it.
     #[doc(hidden)]
     pub fn delay_work<F>(&self, delay: impl Fn(Work) -> F + Send + Sync + 'static)

@@ -1,0 +1,27 @@
+//! What a member knows of single entries of its log.
+
+use blockraft_types::{LogIndex, Position, Term};
+
+use crate::log_point::LogPoint;
+use crate::raft::Raft;
+
+impl Raft {
+    /// The compacted end of the log.
+    #[must_use]
+    pub const fn anchor(&self) -> LogPoint {
+        self.member.log.anchor()
+    }
+
+    /// The term of the entry at `index`; `None` if the entry is compacted or missing.
+    #[must_use]
+    pub fn term_at(&self, index: LogIndex) -> Option<Term> {
+        self.member.log.term_at(index)
+    }
+
+    /// The position and digest of the entry at `index`. The core keeps the digests from about the commit index on.
+    #[must_use]
+    pub fn point_at(&self, index: LogIndex) -> Option<LogPoint> {
+        let position = Position { term: self.term_at(index)?, index };
+        Some(LogPoint { position, chain: self.member.log.chain_at(index)? })
+    }
+}

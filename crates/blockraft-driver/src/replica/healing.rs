@@ -1,0 +1,80 @@
+//! Gets unreadable entries out of the log, and out of the way of the followers that need them.
+//!
+//! A leader first hands over, because another voter can probably send the entries. In any role, the member then compacts
+//! its log past the damage: its next start succeeds, and a follower that still lacks the entries is offered a snapshot.
+
+use blockraft_core::{Input, LogPoint};
+use blockraft_log::Anchor;
+use blockraft_types::LogIndex;
+
+use crate::effect::{Alarm, Effect};
+use crate::gate::AppendGate;
+use crate::replica::Replica;
+
+impl<G: AppendGate> Replica<G> {
+    pub(crate) const fn set_first_applied(&mut self, anchor: Anchor) {
+        self.first_applied = Some(anchor);
+    }
+
+    /// Notes that the entry at `index` can't be read. Returns whether an alarm is due.
+    pub(super) fn note_damage(&mut self, index: LogIndex, error: &str) -> bool {
+        // A compaction or a snapshot may have overtaken the read.
+        index > self.compaction.anchor() && self.damage.add(self.tick, index, error.to_owned())
+    }
+
+    /// A compaction has failed at its last entry, which a log store reads to get the new anchor.
+    pub(super) fn compaction_refused(&mut self, index: LogIndex, what: String) {
+        self.compaction.give_up();
+        if self.note_damage(index, &what) {
+            self.effects.push(Effect::Alarm(Alarm::UnreadableEntry { index, what }));
+        }
+    }
+
+    /// The entry through which the log must be compacted to lose its first damaged entry, if that is possible now.
+    pub(super) fn healing_goal(&self) -> Option<LogIndex> {
+        let first = self.damage.first_after(self.tick, HEALING_TICKS)?;
+        let limit = self.reach().limit;
+        // As far as possible, because damage rarely affects only one entry.
+        let goals = [self.damage.last_intact(self.sparing_followers(first, limit)), limit];
+        goals.into_iter().find(|goal| *goal > first)
+    }
+
+    /// Makes the core offer a snapshot to stranded followers although the log store still has the damaged entry.
+    ///
+    /// A compaction can be slow or fail. It is impossible if the damaged entry is the last committed one, and then no
+    /// later entry is committed while the quorum needs the follower.
+    pub(super) fn skip_lasting_damage(&mut self) {
+        let is_lasting = |_: &LogIndex| self.damage.first_after(self.tick, self.reports.tolerance).is_some();
+        let Some(awaited) = self.damage.first_awaited().filter(is_lasting) else { return };
+        let limit = self.droppable_through();
+        let goals = [self.sparing_followers(awaited, limit), limit];
+        let found = goals.into_iter().filter(|goal| *goal >= awaited).find_map(|goal| self.anchor_at(goal));
+        let Some(anchor) = found else { return };
+        self.begin_log_after(anchor);
+        self.damage.forget_followers();
+    }
+
+    /// `limit`, lowered so that the followers that are past the entry `damaged` need no snapshot.
+    fn sparing_followers(&self, damaged: LogIndex, limit: LogIndex) -> LogIndex {
+        let stored = self.raft.status().progress.into_values().map(|progress| progress.match_index);
+        stored.filter(|index| *index > damaged).fold(limit, LogIndex::min)
+    }
+
+    /// The entry at `index` as an anchor, if that needs no read.
+    fn anchor_at(&self, index: LogIndex) -> Option<Anchor> {
+        let known = self.raft.point_at(index).map(|LogPoint { position, chain }| Anchor { position, chain });
+        let cached = self.cache.get(index).map(|it| Anchor { position: it.head.position, chain: it.head.chain });
+        known.or(cached).or_else(|| self.first_applied.filter(|anchor| anchor.position.index == index))
+    }
+
+    /// From now on, no entry up to `anchor` is sent.
+    pub(super) fn begin_log_after(&mut self, anchor: Anchor) {
+        if anchor.position.index >= self.raft.anchor().position.index {
+            self.ranges.set_anchor(anchor);
+            self.raft.step(Input::Compacted(LogPoint { position: anchor.position, chain: anchor.chain }));
+        }
+    }
+}
+
+/// The time for a handover or a successful read, which are both cheaper than a snapshot.
+const HEALING_TICKS: u64 = 50;
