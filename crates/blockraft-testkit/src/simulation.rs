@@ -1,6 +1,8 @@
 //! Runs an application in groups under seeded faults.
 
 mod clients;
+mod damage;
+mod disks;
 mod drills;
 pub(crate) mod failure;
 mod ledger;
@@ -32,7 +34,7 @@ use crate::simulation::report::Report;
 ///
 /// Each seed gives a group of one to five members, clients, and some seconds of faults: crashes, power cuts within
 /// snapshots, restarts, pauses, cut links, and lost, repeated or late messages. Snapshots fail as on a full disk, and
-/// one member's application is slow, hangs or fails.
+/// one member's application is slow, hangs or fails. Log entries of running members become unreadable.
 /// Meanwhile voters and learners are added, removed, wiped and replaced, and leadership is transferred.
 ///
 /// # Laws

@@ -34,6 +34,7 @@ impl Process {
         let was_wiped = world.processes.lock().insert(id, sender).is_some();
         let process =
             Self { world: Arc::clone(world), id, storage: MemoryStorage::new(), remains: Arc::default(), was_wiped };
+        world.disks.storages.lock().insert(id, process.storage.clone());
         process.remains.lock().is_database = world.one_in(4);
         if world.has_delays {
             let world = Arc::downgrade(world);
@@ -57,6 +58,7 @@ impl Process {
         drop(life);
         world.running.lock().remove(id);
         storage.cut_power_after(None);
+        storage.log_disk().repair();
         if world.one_in(2) {
             let Remains { committed, synced, .. } = &mut *remains.lock();
             committed.clone_from(synced);
@@ -105,6 +107,7 @@ impl Process {
                 }
             };
             match fault {
+                Fault::Restart => return Some(()),
                 _ if !world.has_faults() || is_armed && !storage.awaits_power_cut() => {}
                 Fault::Crash => {
                     world.report().crashes += 1;

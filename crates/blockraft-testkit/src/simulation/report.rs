@@ -82,6 +82,8 @@ pub struct Report {
     pub strained_leaders: u64,
     /// Members that stopped because the simulation made `apply_batch` or `restore` fail.
     pub failed_applications: u64,
+    /// Log entries of running members that were made unreadable.
+    pub damaged_entries: u64,
     /// A hash of the time, the ends and the length of every frame, which the same seeds repeat.
     pub(crate) trace: u64,
 }

@@ -1,4 +1,4 @@
-//! The run of one seed: faults, a rest, a request at every member, and perhaps a long strain on one.
+//! The run of one seed: faults, a rest, a request at every member, and perhaps a long strain on one, or damaged logs.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -9,6 +9,7 @@ use tokio::sync::mpsc;
 use tokio::time::{sleep_until, timeout};
 
 use crate::simulation::clients::{make_requests, read, write};
+use crate::simulation::damage::{damage_entries, strand_a_follower};
 use crate::simulation::drills::run_drills;
 use crate::simulation::failure::{Breach, Law};
 use crate::simulation::maintenance::{compare, snapshot, transfer};
@@ -56,6 +57,9 @@ async fn play(world: &Arc<World>) -> Result<(), Breach> {
     let (open, mut requests) = mpsc::channel(1);
     world.tasks.spawn(make_requests(Arc::clone(world), open));
     world.tasks.spawn(make_faults(Arc::clone(world)));
+    if world.disks.get_damaged {
+        world.tasks.spawn(damage_entries(Arc::clone(world)));
+    }
     Operator::run(world).await?;
     requests.recv().await;
     sleep_until(world.began + FAULT_TIME + REST).await;
@@ -87,7 +91,10 @@ async fn play(world: &Arc<World>) -> Result<(), Breach> {
             check_leader_stays(world).await?;
         }
     }
-    if world.has_delays && 3 <= members.len() { strain_one_member(world).await } else { Ok(()) }
+    if world.has_delays && members.len() >= 3 {
+        strain_one_member(world).await?;
+    }
+    if world.disks.get_damaged { strand_a_follower(world).await } else { Ok(()) }
 }
 
 /// The time from the end of the faults until no request may fail.

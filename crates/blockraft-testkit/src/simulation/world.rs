@@ -13,6 +13,7 @@ use rand::{RngExt, SeedableRng};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, Sleep, sleep};
 
+use crate::simulation::disks::Disks;
 use crate::simulation::priorities::Priorities;
 use crate::simulation::report::Report;
 use crate::simulation::watcher::{Judge, Node};
@@ -24,6 +25,7 @@ pub(crate) struct World {
     pub(crate) config: RaftConfig,
     pub(crate) faults: Faults,
     pub(crate) priorities: Priorities,
+    pub(crate) disks: Disks,
     /// The delay of a frame, in milliseconds.
     pub(crate) delay: Range<u64>,
     pub(crate) began: Instant,
@@ -43,6 +45,8 @@ pub(crate) struct World {
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Fault {
     Crash,
+    /// A crash that also happens after the time of faults.
+    Restart,
     PowerCut {
         after_changes: u32,
     },
@@ -77,6 +81,7 @@ impl World {
             config,
             faults,
             priorities: Priorities::new(seed),
+            disks: Disks::new(seed),
             delay,
             began,
             has_delays: chance.random(),

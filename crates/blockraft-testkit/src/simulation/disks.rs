@@ -1,0 +1,28 @@
+//! The members' storages, and the random choices for damaging them.
+
+use core::ops::Range;
+use std::collections::BTreeMap;
+
+use blockraft_raft::{MemoryStorage, NodeId};
+use parking_lot::Mutex;
+use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
+
+pub(crate) struct Disks {
+    /// Whether this run damages log entries.
+    pub(crate) get_damaged: bool,
+    pub(crate) storages: Mutex<BTreeMap<NodeId, MemoryStorage>>,
+    chance: Mutex<StdRng>,
+}
+
+impl Disks {
+    /// Has a random stream of its own, so that it doesn't change the seed's other choices.
+    pub(crate) fn new(seed: u64) -> Self {
+        let mut chance = StdRng::seed_from_u64(seed ^ u64::from_be_bytes(*b"damaging"));
+        Self { get_damaged: chance.random_ratio(1, 3), storages: Mutex::default(), chance: Mutex::new(chance) }
+    }
+
+    pub(crate) fn draw(&self, range: Range<u64>) -> u64 {
+        self.chance.lock().random_range(range)
+    }
+}
