@@ -11,7 +11,7 @@ use redb::{Builder, Database, ReadableDatabase, ReadableTable, StorageBackend};
 
 use crate::checked::Checked;
 use crate::directory::Directory;
-use crate::error::OpenError;
+use crate::error::{OpenError, cause_of};
 use crate::record::GroupRecord;
 use crate::tables::{Joiner, RECORD, ROWS, Writer};
 
@@ -105,7 +105,7 @@ impl LogReader for Engine {
         if self.is_poisoned() {
             return Err(ReadError::Poisoned);
         }
-        let failed = |error: redb::Error| ReadError::Failed { group, source: error.into() };
+        let failed = |error: redb::Error| ReadError::Failed { group, source: cause_of(error) };
         let transaction = self.database.begin_read().map_err(|error| failed(error.into()))?;
         let rows = transaction.open_table(ROWS).map_err(|error| failed(error.into()))?;
         let row = |index| rows.get((group.0, index)).map_err(|error| failed(error.into()));

@@ -18,7 +18,7 @@ use redb::backends::FileBackend;
 
 use crate::directory::{DATABASE, Directory};
 use crate::engine::Engine;
-use crate::error::OpenError;
+use crate::error::{OpenError, cause_of};
 use crate::pieces::{Layout, fill_pages};
 use crate::record::GroupRecord;
 use crate::tables::{RECORD, Writer};
@@ -99,7 +99,7 @@ impl RedbLog {
             }
             Ok(())
         });
-        written.map_err(|error| self.fail(error))?;
+        written.map_err(|error| self.fail(cause_of(error)))?;
         self.totals.syncs += 1;
         let old_vote = |group| self.groups.get(group).map(|old| old.hard_state);
         let has_new_vote = states.iter().any(|(group, new)| old_vote(group) != Some(new.hard_state));

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use blockraft_log::Cause;
+use blockraft_log::{Cause, Damage};
 
 use crate::config::RocksLogConfig;
 use crate::engine;
@@ -36,12 +36,18 @@ fn open_or_format(path: &Path) -> Result<RocksLog, Cause> {
             Err(error) => Err(error.into()),
         },
         Err(error) if error.is_damage() => Err(damaged(error)),
+        Err(
+            error @ (OpenError::LostTail { .. }
+            | OpenError::LostGroup { .. }
+            | OpenError::ForeignAcknowledged { .. }
+            | OpenError::ForeignVote { .. }),
+        ) => Err(Damage::new(error).into()),
         opened => Ok(opened?),
     }
 }
 
 fn damaged(source: OpenError) -> Cause {
-    Box::new(Damaged { source })
+    Damage::new(Damaged { source }).into()
 }
 
 #[derive(Debug, thiserror::Error)]

@@ -1,10 +1,12 @@
 //! Why a request failed, or a member stopped.
 
+use core::error::Error as StdError;
 use core::fmt;
+use std::io;
 use std::sync::Arc;
 
-use blockraft_driver::RestoreFailure;
-use blockraft_log::ReadError;
+use blockraft_driver::{RestoreFailure, StopReason};
+use blockraft_log::{CompactError, Damage, LoadError, ReadError};
 use blockraft_transport::Transport;
 use blockraft_types::NodeId;
 
@@ -32,11 +34,12 @@ pub enum ErrorKind {
     /// The member was shut down.
     Stopped,
     /// The member's storage, transport or application failed. Fix the cause, and start the member again.
-    /// If its log is damaged, replace it by a member with a new id.
     ///
     /// `snapshot`, `backup` and `compare_replicas` also return this kind for a failure that leaves the member running.
     Failed,
     /// The member's data is lost, damaged, older than its promises, or in use twice. Replace it by a member with a new id.
+    ///
+    /// That covers its log, snapshot, identity and block list. A damaged block is repaired instead.
     DataLost,
     /// The member was removed from its group.
     Removed,
@@ -47,6 +50,9 @@ pub enum ErrorKind {
     /// Another call changed the voters during [`set_voters`](crate::RaftNode::set_voters). A repetition would override it.
     Conflict,
     /// The block store of this member or of a voter is full. Reads and deletes still work, and puts do once there is space.
+    ///
+    /// A start, a snapshot or a backup also fails with this kind if the disk is full, and a member stops with it if it can't
+    /// write its log. Free some space, and repeat the call or start the member again.
     StorageFull,
 }
 
@@ -59,14 +65,55 @@ impl Error {
 }
 
 impl ErrorKind {
-    pub(crate) fn saying(self, text: impl fmt::Display) -> Error {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn saying(self, text: impl fmt::Display) -> Error {
         Error { kind: self, text: text.to_string().into() }
     }
 
-    pub(crate) fn because(self, what: impl fmt::Display, cause: &dyn core::error::Error) -> Error {
+    /// [`Failed`](Self::Failed) becomes the kind [of the causes](Self::of_causes).
+    pub(crate) fn because(self, what: impl fmt::Display, cause: &(dyn StdError + 'static)) -> Error {
+        let kind = if self == Self::Failed { Self::of_causes(cause) } else { self };
         let causes = core::iter::successors(Some(cause), |cause| (*cause).source());
-        self.saying(causes.fold(what.to_string(), |text, cause| format!("{text}: {cause}")))
+        kind.saying(causes.fold(what.to_string(), |text, cause| format!("{text}: {cause}")))
     }
+
+    /// `DataLost` or `StorageFull` by the outermost cause whose type says so, and otherwise `Failed`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_causes(error: &(dyn StdError + 'static)) -> Self {
+        core::iter::successors(Some(error), |cause| next_cause(*cause)).find_map(kind_of).unwrap_or(Self::Failed)
+    }
+}
+
+/// As `source`, which skips the error that an `io::Error` or an `Arc` holds.
+fn next_cause<'a>(error: &'a (dyn StdError + 'static)) -> Option<&'a (dyn StdError + 'static)> {
+    if let Some(held) = find::<io::Error>(error).and_then(io::Error::get_ref) {
+        return Some(held);
+    }
+    match error.downcast_ref::<Arc<dyn StdError + Send + Sync>>() {
+        Some(held) => Some(&**held),
+        None => error.source(),
+    }
+}
+
+fn kind_of(cause: &(dyn StdError + 'static)) -> Option<ErrorKind> {
+    let is_damage = cause.is::<Damage>()
+        || matches!(find(cause), Some(ReadError::Damaged { .. }))
+        || matches!(find(cause), Some(LoadError::Damaged { .. }))
+        || matches!(find(cause), Some(CompactError::Damaged { .. }))
+        || matches!(find(cause), Some(StopReason::LogContradicted { .. }));
+    if is_damage {
+        return Some(ErrorKind::DataLost);
+    }
+    if let Some(io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) = find(cause).map(io::Error::kind) {
+        return Some(ErrorKind::StorageFull);
+    }
+    find(cause).map(Error::kind).filter(|kind| matches!(kind, ErrorKind::DataLost | ErrorKind::StorageFull))
+}
+
+fn find<'a, E: StdError + 'static>(cause: &'a (dyn StdError + 'static)) -> Option<&'a E> {
+    cause.downcast_ref().or_else(|| cause.downcast_ref::<Arc<E>>().map(Arc::as_ref))
 }
 
 impl fmt::Display for Error {
@@ -81,10 +128,10 @@ impl fmt::Debug for Error {
     }
 }
 
-impl core::error::Error for Error {}
+impl StdError for Error {}
 
-/// Turns a cause into an error of the kind [`ErrorKind::Failed`].
-pub(crate) fn failed<E: core::error::Error>(what: impl fmt::Display) -> impl FnOnce(E) -> Error {
+/// Turns a cause into an error of [its kind](ErrorKind::of_causes).
+pub(crate) fn failed<E: StdError + 'static>(what: impl fmt::Display) -> impl FnOnce(E) -> Error {
     move |cause| ErrorKind::Failed.because(what, &cause)
 }
 

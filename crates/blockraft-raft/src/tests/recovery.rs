@@ -224,7 +224,7 @@ async fn a_fenced_member_can_be_the_next_survivor() {
     let files = group.storages[&2].open().0;
     let fence = files.read("fenced").unwrap();
     files.replace("fenced", b"").unwrap();
-    assert_error(&group.start(2).await.unwrap_err(), ErrorKind::Failed, "`fenced` is damaged");
+    assert_error(&group.start(2).await.unwrap_err(), ErrorKind::DataLost, "`fenced` is damaged");
     group.storages[&2].open().0.replace("fenced", &fence).unwrap();
 
     recover(&mut group, 2, &[1, 3]).await.unwrap();

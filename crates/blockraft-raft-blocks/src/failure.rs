@@ -1,0 +1,16 @@
+//! Gives a failure of the block list the kind that tells whether to restart or to replace the member.
+
+use core::error::Error as StdError;
+use std::io;
+
+use blockraft_raft::{Error, ErrorKind};
+
+use crate::backend::with_causes;
+
+/// A table reports damage as [`io::ErrorKind::InvalidData`].
+pub(crate) fn list_failed(error: &(dyn StdError + 'static)) -> Error {
+    let mut causes = core::iter::successors(Some(error), |cause| (*cause).source());
+    let is_damage = causes.any(|cause| cause.downcast_ref().map(io::Error::kind) == Some(io::ErrorKind::InvalidData));
+    let kind = if is_damage { ErrorKind::DataLost } else { ErrorKind::of_causes(error) };
+    kind.saying(with_causes("the block list failed", error))
+}
