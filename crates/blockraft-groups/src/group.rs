@@ -42,6 +42,8 @@ impl Group {
 
     /// Starts the member with this group's transport. It logs within the span `group`, whose field `name` is the group's.
     ///
+    /// A failure, now or later, affects no other group. To start the member again, get a new `Group` from the host.
+    ///
     /// # Errors
     /// As [`Builder::start`]. The builder must have the id that [`Host::group`](crate::Host::group) got.
     pub async fn start<A: App>(self, builder: Builder<A>) -> Result<RaftNode<A>, blockraft_raft::Error> {

@@ -102,13 +102,15 @@ impl Host {
             None => {
                 state.hosts.retain(|_, known| *known != host);
                 state.hosts.insert(address.clone(), host);
+                state.dialled.insert(host);
                 router.transport.set_peer(host, Some(address));
                 Ok(())
             }
         }
     }
 
-    /// Disconnects from the host `id`, stops dialling it, and refuses its members.
+    /// Disconnects from the host `id`, stops dialling it, and refuses its members. Those that their groups have removed
+    /// are still told so.
     pub fn remove_host(&self, id: HostId) {
         let router = &self.shared.router;
         let mut state = router.state.lock();

@@ -32,7 +32,7 @@ pub(crate) enum Message {
 /// Asks for a channel to member `to`. It is repeated until a reply arrives.
 ///
 /// A connection may lead to a copy of a host that runs elsewhere. Its members must neither take part nor report removals,
-/// so both hosts must agree about their addresses.
+/// so both hosts must agree about their addresses. A removal is also reported to a host that has dialled this one's address.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct DialRequest {
     pub(crate) channel: ChannelId,

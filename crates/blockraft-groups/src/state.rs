@@ -1,6 +1,6 @@
 //! A host's members and channels, and the handshake that opens a channel to each peer that has an address.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use blockraft_transport::bulk_inbox::BulkInbox;
@@ -18,6 +18,8 @@ pub(crate) struct State {
     pub(crate) own_address: String,
     /// The ids of the other hosts.
     pub(crate) hosts: BTreeMap<PeerAddress, NodeId>,
+    /// The hosts that this process has ever dialled. Any other host is connected because it has dialled this one.
+    pub(crate) dialled: BTreeSet<NodeId>,
     /// The connected hosts.
     pub(crate) links: BTreeMap<NodeId, Link>,
     /// The running members, by the name of their group.
@@ -88,8 +90,17 @@ impl State {
         let DialRequest { mut channel, group, from: Identity(from), to, from_address, to_address } = request;
         let link = self.links.get_mut(&host)?;
         let is_known = self.hosts.iter().any(|(address, id)| *id == host && address.as_str() == from_address);
+        let is_meant = to_address == self.own_address;
+        let is_agreed = is_known && is_meant;
+        // A recovered copy of a host dials the real ones from another address, and must not fence them.
+        let may_be_copy = !is_meant && self.dialled.contains(&host);
         let verdict = match self.members.get_mut(&group) {
-            _ if !is_known || to_address != self.own_address => Verdict::OtherAddress,
+            _ if may_be_copy => Verdict::OtherAddress,
+            // After a forced recovery, only this reply keeps the removed members from acknowledging writes.
+            Some(member) if (!is_agreed || member.own.node != to) && member.has_removed(from) => {
+                Verdict::Refused(Identity(member.own), IdentityRefusal::Removed)
+            }
+            _ if !is_agreed => Verdict::OtherAddress,
             None => Verdict::NotRunning,
             Some(member) if member.own.node != to => Verdict::OtherMember(member.own.node),
             Some(member) if link.channels.contains_key(&channel) => Verdict::Accepted(Identity(member.own)),
@@ -138,6 +149,10 @@ impl Link {
 }
 
 impl Member {
+    fn has_removed(&self, peer: Peer) -> bool {
+        self.policy.admit(peer) == Err(IdentityRefusal::Removed)
+    }
+
     /// Does nothing unless the reply is for a pending dial.
     fn take_reply(&mut self, link: &mut Link, channel: ChannelId, verdict: Verdict) {
         let pending = Some((link.window.host, channel));

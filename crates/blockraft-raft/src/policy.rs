@@ -20,7 +20,7 @@ use tokio::time::Instant;
 pub(crate) struct Policy {
     known: Arc<KnownMembers>,
     /// The ids whose last process was wiped or removed. It may belong to another group, whose removals don't count.
-    outsiders: Mutex<BTreeSet<NodeId>>,
+    outsiders: Mutex<BTreeMap<NodeId, IdentityRefusal>>,
     /// The peers that know this member's id with other data.
     objectors: watch::Sender<BTreeSet<NodeId>>,
 }
@@ -46,10 +46,12 @@ impl Policy {
 impl IdentityPolicy for Policy {
     fn admit(&self, peer: Peer) -> Result<(), IdentityRefusal> {
         let (verdict, mut outsiders) = (self.known.admit(peer), self.outsiders.lock());
-        if verdict.is_ok() {
-            outsiders.remove(&peer.node);
-        } else if verdict != Err(IdentityRefusal::Superseded) && outsiders.len() < IDS_MAX {
-            outsiders.insert(peer.node);
+        match verdict {
+            Ok(()) => _ = outsiders.remove(&peer.node),
+            Err(why) if why != IdentityRefusal::Superseded && outsiders.len() < IDS_MAX => {
+                outsiders.insert(peer.node, why);
+            }
+            Err(_) => {}
         }
         verdict
     }
@@ -62,13 +64,19 @@ impl IdentityPolicy for Policy {
         if reason == IdentityRefusal::OtherIncarnation {
             self.objectors.send_if_modified(|objectors| objectors.len() < IDS_MAX && objectors.insert(node));
         }
-        if reason != IdentityRefusal::Removed || !self.outsiders.lock().contains(&node) {
+        if reason != IdentityRefusal::Removed || !self.outsiders.lock().contains_key(&node) {
             self.known.refused_by(node, reason);
         }
     }
 
     fn heeds_removal_by(&self, node: NodeId, incarnation: Incarnation) -> bool {
-        self.known.heeds_removal_by(node, incarnation)
+        let is_heeded = self.known.heeds_removal_by(node, incarnation);
+        let mut outsiders = self.outsiders.lock();
+        // The real member is back after a wiped process had its id. It refuses this one, and so never gets to `admit`.
+        if is_heeded && outsiders.get(&node) == Some(&IdentityRefusal::OtherIncarnation) {
+            outsiders.remove(&node);
+        }
+        is_heeded
     }
 }
 
@@ -120,3 +128,36 @@ const IDS_MAX: usize = 256;
 
 /// Running members reach a restarted peer within this time.
 pub(crate) const REDIAL_TIME: Duration = Duration::from_secs(5);
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use core::time::Duration;
+    use std::sync::Arc;
+
+    use blockraft_peers::known_members::KnownMembers;
+    use blockraft_transport::{IdentityPolicy, IdentityRefusal, Peer};
+    use blockraft_types::{BootNonce, Incarnation, Membership, NodeId};
+    use tokio::time::timeout;
+
+    use super::Policy;
+
+    #[tokio::test(start_paused = true)]
+    pub(crate) async fn a_wiped_process_does_not_silence_the_real_members_report_of_a_removal() {
+        let node = NodeId(1);
+        let [real, wiped] = [1, 2].map(|byte| Incarnation::from_bytes([byte; 16]));
+        let mut membership = Membership::default();
+        membership.voters.insert(node, real);
+        let known = Arc::new(KnownMembers::new(membership));
+        let policy = Policy::new(Arc::clone(&known));
+        let reporter = || timeout(Duration::from_secs(1), known.refused_as(IdentityRefusal::Removed));
+
+        policy.admit(Peer { node, incarnation: wiped, boot: BootNonce(1) }).unwrap_err();
+        assert!(!policy.heeds_removal_by(node, wiped));
+        policy.refused_by(node, IdentityRefusal::Removed);
+        reporter().await.unwrap_err();
+
+        assert!(policy.heeds_removal_by(node, real));
+        policy.refused_by(node, IdentityRefusal::Removed);
+        assert_eq!(reporter().await, Ok(node));
+    }
+}

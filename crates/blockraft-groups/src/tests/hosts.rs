@@ -73,6 +73,34 @@ async fn durable_groups_return_after_a_restart_except_a_deleted_one() {
 }
 
 #[tokio::test]
+async fn a_damaged_group_fails_alone_and_an_intact_one_restarts_without_its_member_list() {
+    let root = TempDir::new().unwrap();
+    let hosts = start_on_disk(root.path(), &["a", "b"]).await;
+    let (host, nodes) = &hosts[0];
+    for node in nodes {
+        node.append_entry("before".to_owned()).await.unwrap();
+        node.shutdown().await;
+    }
+    let restart = async |name| {
+        let group = host.group(name, NodeId(1)).await.unwrap();
+        let builder = member(1, 1).on_disk(group.directory(), FileLog::opener());
+        group.start(builder).await
+    };
+    let log = host.group("a", NodeId(1)).await.unwrap().directory().join("log");
+    let segment = log.join(names(&log).iter().find(|name| name.contains("segment")).unwrap());
+    let mut bytes = fs::read(&segment).unwrap();
+    bytes[60] ^= 1;
+    fs::write(segment, bytes).unwrap();
+
+    for _ in 0..2 {
+        assert_eq!(restart("a").await.unwrap_err().kind(), ErrorKind::DataLost);
+    }
+    let intact = restart("b").await.unwrap();
+    assert_eq!(intact.read(|journal| journal.0.clone()).await.unwrap(), ["before"]);
+    host.delete("a", NodeId(1)).await.unwrap();
+}
+
+#[tokio::test]
 async fn a_group_returns_only_with_a_higher_id_and_keeps_one_tombstone() {
     let root = TempDir::new().unwrap();
     let host = start(root.path()).await.unwrap();

@@ -175,6 +175,38 @@ async fn the_members_of_an_unknown_or_removed_host_are_refused_until_it_is_added
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_removed_member_is_told_so_although_the_host_would_refuse_it_anyway() {
+    // The survivor's own address, the address that it has for the dialler, and its member.
+    for (own, added, id) in [(2, None, 2), (2, Some(8), 2), (9, None, 2), (2, Some(1), 7)] {
+        let network = Network::new();
+        let directory = TempDir::new().unwrap();
+        let (old, _) = start_host(&network, directory.path(), HostId(1), LAN, 1 << 32).await;
+        let registry = Registry::open(&directory.path().join("survivor")).unwrap();
+        let survivor = Host::start_on(HostId(2), address(HostId(own)), registry, network, BootNonce(9)).await.unwrap();
+        if let Some(added) = added {
+            survivor.add_host(HostId(1), address(HostId(added))).unwrap();
+        }
+        let (reports, mut refusals) = mpsc::unbounded_channel();
+        let mut members = Vec::new();
+        for (id, host, refusal) in [(1, &old, None), (id, &survivor, Some(IdentityRefusal::Removed))] {
+            let binding = Binding::new(peer(id), address(HostId(id)), Arc::new(Policy(refusal, reports.clone())));
+            members.push(host.group("a", NodeId(id)).await.unwrap().open(binding).await.unwrap());
+        }
+        members[0].set_peer(NodeId(2), Some(address(HostId(2))));
+        assert_eq!(events(&*members[0]).await, []);
+        assert_eq!(refusals.try_recv(), Ok((NodeId(id), IdentityRefusal::Removed)), "{own}, {added:?}");
+    }
+}
+
+#[cfg(seeded_bugs)]
+#[test]
+fn a_removal_that_a_copy_reports_is_caught() {
+    crate::planted::choose(Some("CopyOfHostReportsRemoval"));
+    let test = a_copy_of_a_host_at_another_address_neither_takes_part_nor_reports_a_removal;
+    assert!(std::panic::catch_unwind(test).is_err());
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_removal_counts_only_if_its_reporter_responds_at_its_address() {
     let network = Network::new();
     let directory = TempDir::new().unwrap();

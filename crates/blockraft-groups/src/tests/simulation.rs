@@ -5,10 +5,12 @@
 //! - all members of a group apply the same commands, and none of another group;
 //! - every acknowledged command is there at the end;
 //! - a deleted member never starts again, although the hosts keep trying;
-//! - after the faults, every group takes writes, and a member of its highest priority becomes and stays the leader.
+//! - after the faults, every group takes writes, and a member of its highest priority becomes and stays the leader;
+//! - after a forced recovery, the removed members are fenced, whatever the survivor's host knows about theirs.
 
 mod ledger;
 mod operator;
+mod recovery;
 mod world;
 
 use core::time::Duration;
@@ -21,6 +23,7 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 use crate::tests::simulation::operator::Operator;
+use crate::tests::simulation::recovery::recover_by_force;
 use crate::tests::simulation::world::{Sabotage, World};
 
 #[test]
@@ -34,7 +37,8 @@ fn groups_survive_faults_while_they_are_created_moved_and_deleted() {
         }
     }
     println!("{seeds:?}: {totals:?}");
-    for event in ["created", "moved", "returned", "deleted", "refused", "crashes", "acknowledged", "restores"] {
+    for event in ["created", "moved", "returned", "deleted", "refused", "crashes", "acknowledged", "restores", "fenced"]
+    {
         assert!(seeds.end - seeds.start < 8 || totals.contains_key(event), "no run has counted `{event}`");
     }
 }
@@ -43,6 +47,13 @@ fn groups_survive_faults_while_they_are_created_moved_and_deleted() {
 #[test]
 fn a_member_catches_up_promptly_when_its_source_has_a_new_snapshot() {
     assert_eq!(run(319_984_222, None).map(drop), Ok(()));
+}
+
+#[cfg(seeded_bugs)]
+#[test]
+fn a_removal_that_a_host_hides_is_caught() {
+    crate::planted::choose(Some("HostRefusalHidesRemoval"));
+    assert!((0..20).any(|seed| run(seed, None).is_err_and(|failure| failure.contains("isn't fenced"))));
 }
 
 #[test]
@@ -71,7 +82,7 @@ fn run(seed: u64, sabotage: Option<Sabotage>) -> Result<BTreeMap<&'static str, u
         let world = Arc::new(World::new(seed, sabotage, tasks, failures));
         world.start_hosts_and_faults();
         let (running, mut ended) = mpsc::channel::<()>(1);
-        for group in ["a", "b", "c"] {
+        for group in GROUPS {
             let operator = Operator::new(&world, group);
             let running = running.clone();
             world.tasks.spawn(async move {
@@ -80,15 +91,22 @@ fn run(seed: u64, sabotage: Option<Sabotage>) -> Result<BTreeMap<&'static str, u
             });
         }
         drop(running);
+        let operations = async {
+            ended.recv().await;
+            recover_by_force(&world, world.pick(&GROUPS)).await
+        };
         tokio::select! {
             biased;
             Some(failure) = failed.recv() => Err(format!("{failure}\n{}", world.describe())),
-            ended = timeout(RUN_TIME_MAX, ended.recv()) => match ended {
-                Ok(_) => Ok(world.counts()),
+            ended = timeout(RUN_TIME_MAX, operations) => match ended {
+                Ok(Ok(())) => Ok(world.counts()),
+                Ok(Err(failure)) => Err(format!("{failure}\n{}", world.describe())),
                 Err(_) => Err(format!("an operation never ended\n{}", world.describe())),
             },
         }
     }))
 }
+
+const GROUPS: [&str; 3] = ["a", "b", "c"];
 
 const RUN_TIME_MAX: Duration = Duration::from_secs(600);

@@ -1,7 +1,7 @@
 //! Certificate, Hello and policy: the checks between a QUIC connection and a [`Peer`].
 //!
 //! The two ends judge alike: the certificate's name, the Hello and the expected id have to agree, and the node's own
-//! policy has the last word. A refusal is a typed close.
+//! policy has the last word. A refusal is a typed close. A removed peer hears of its removal, whatever its versions and key.
 
 use core::fmt;
 use core::ops::RangeInclusive;
@@ -134,6 +134,20 @@ impl Ourselves {
         if node == self.peer.node {
             return Err(Refusal::Ourselves);
         }
+        let usable = self.check_versions(hello).and_then(|()| self.lost_keys.check(&key(connection)?));
+        // A recovered copy of a data directory runs without peers, and must not fence anybody.
+        let wants_peers = hello.wire_version_max != 0 && *self.wire_versions.end() != 0;
+        match usable {
+            Ok(()) => self.policy.admit(hello.peer()).map_err(Refusal::of_identity),
+            // The peer is refused either way, but only this reason stops its writes.
+            Err(_) if wants_peers && self.policy.admit(hello.peer()) == Err(IdentityRefusal::Removed) => {
+                Err(Refusal::Removed)
+            }
+            Err(refusal) => Err(refusal),
+        }
+    }
+
+    fn check_versions(&self, hello: &Hello) -> Result<(), Refusal> {
         // No release speaks version 0, which an endpoint offers in order to have no peers.
         if (1..*self.wire_versions.start()).contains(&hello.wire_version_max) {
             return Err(Refusal::TooOld);
@@ -141,8 +155,7 @@ impl Ourselves {
         if !hello.shares_version(&self.wire_versions) {
             return Err(Refusal::NoCommonVersion);
         }
-        self.lost_keys.check(&key(connection)?)?;
-        self.policy.admit(hello.peer()).map_err(Refusal::of_identity)
+        Ok(())
     }
 
     /// Tells the policy how the peer judged our identity. The peer's own identity was proved during the TLS handshake.

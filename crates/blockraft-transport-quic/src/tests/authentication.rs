@@ -18,6 +18,7 @@ use crate::pki::credentials::{Credentials, CredentialsError};
 use crate::policy::{IdentityPolicy, IdentityRefusal};
 use crate::refusal::Refusal;
 use crate::tests::harness::{CLUSTER, Cluster, Node, failure, limits, loopback, peer, soon, start, subject};
+use crate::tests::lost_keys::key;
 use crate::tls;
 use crate::transport::{BindError, QuicConfig, QuicTransport};
 
@@ -418,6 +419,37 @@ async fn a_wiped_and_a_removed_node_are_refused_by_policy_and_an_unknown_one_is_
     known.dial(&node, 1);
     node.expect(Incoming::Connected(Peer { incarnation, ..peer(2, 2) })).await;
     honest_traffic_flows(&node, &cluster).await;
+}
+
+#[tokio::test]
+async fn a_removed_node_hears_of_its_removal_whatever_its_versions_and_key() {
+    let cluster = Cluster::new();
+    let policy = Arc::new(Knows { node: NodeId(3), incarnation: peer(3, 1).incarnation, removed: NodeId(2) });
+    let config = |wire_versions| QuicConfig { wire_versions, policy: policy.clone(), ..cluster.config(peer(1, 1)) };
+    let hello = |versions| Hello::new(CLUSTER, peer(2, 1), Lane::Control, 1, &versions).encode();
+    let node = start(config(14..=14));
+    for versions in [1..=13, 15..=16] {
+        assert_eq!(said(&node, &cluster, &hello(versions)).await, Some(Refusal::Removed));
+    }
+
+    let credentials = cluster.credentials(peer(2, 1));
+    node.transport.refuse_keys([key(&credentials)].into());
+    let (reports, mut refusals) = tokio::sync::mpsc::unbounded_channel();
+    let listens = Arc::new(Listens(reports));
+    let revoked =
+        start(QuicConfig { credentials, wire_versions: 14..=14, policy: listens, ..cluster.config(peer(2, 1)) });
+    revoked.dial(&node, 1);
+    assert_eq!(soon("a refusal", refusals.recv()).await, Some((NodeId(1), IdentityRefusal::Removed)));
+
+    let rehearsal = start(config(0..=0));
+    assert_eq!(said(&rehearsal, &cluster, &hello(14..=14)).await, Some(Refusal::NoCommonVersion));
+}
+
+#[cfg(seeded_bugs)]
+#[test]
+fn a_removal_that_a_version_hides_is_caught() {
+    crate::planted::choose(Some("VersionHidesRemoval"));
+    assert!(std::panic::catch_unwind(a_removed_node_hears_of_its_removal_whatever_its_versions_and_key).is_err());
 }
 
 /// Admits all peers, and reports refusals by others.

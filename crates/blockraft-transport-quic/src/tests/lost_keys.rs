@@ -23,7 +23,7 @@ async fn closed(connection: &ClientConnection) -> Option<Refusal> {
     connection.refusal()
 }
 
-fn key(credentials: &Credentials) -> KeyFingerprint {
+pub(super) fn key(credentials: &Credentials) -> KeyFingerprint {
     credentials.key_fingerprint().unwrap()
 }
 

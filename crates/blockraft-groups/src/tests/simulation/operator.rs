@@ -92,6 +92,7 @@ impl Operator {
             ledger: Arc::clone(&self.ledger),
             storage: MemoryStorage::new(),
             node: None,
+            lost: Vec::new(),
         };
         let mut members = world.members.lock();
         let earlier = Vec::from_iter(members.iter().filter(|((group, _), _)| *group == self.group));

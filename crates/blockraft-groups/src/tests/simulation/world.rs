@@ -55,6 +55,8 @@ pub(crate) struct Member {
     pub(crate) ledger: Ledger,
     pub(crate) storage: MemoryStorage,
     pub(crate) node: Option<RaftNode<Replica>>,
+    /// The members that its start removes by a forced recovery.
+    pub(crate) lost: Vec<NodeId>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -192,7 +194,7 @@ impl World {
 
     /// Returns once the host has stored or refused the member.
     pub(crate) async fn start_member(self: &Arc<Self>, name @ (group, id): MemberName) {
-        let Member { host, priority, stage, ledger, storage, .. } = self.member(name);
+        let Member { host, priority, stage, ledger, storage, lost, .. } = self.member(name);
         let process = self.process(host).await;
         let place = match (process.host.group(group, id).await, stage) {
             (Err(Error::Deleted { .. }), Stage::Deleted) => return self.count("refused"),
@@ -211,6 +213,7 @@ impl World {
                 .leader_priority(if self.sabotage == Some(Sabotage::IgnorePriorities) { 0 } else { priority })
                 .in_memory(&storage)
                 .transport(place);
+        let builder = if lost.is_empty() { builder } else { builder.force_recovery(lost) };
         let world = Arc::clone(self);
         let crashed = process.crashed.clone();
         self.spawn_in(&process.crashed, async move {
