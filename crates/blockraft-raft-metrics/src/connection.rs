@@ -6,11 +6,12 @@ use parking_lot::Mutex;
 use crate::registry::Registry;
 use crate::requests::Requests;
 use crate::status::Status;
+use crate::stops::Stops;
 
 /// Reports the metrics of `node` from now on. Install the recorder first: without one, nothing is recorded.
 ///
-/// The connection starts no task, and doesn't keep the member alive. When the member stops, all its `blockraft_role`
-/// gauges become 0.
+/// The connection starts no task, and doesn't keep the member alive. When the member stops, all its gauges become NaN,
+/// and `blockraft_stops_total` counts the reason.
 ///
 /// # Errors
 /// [`Invalid`](blockraft_raft::ErrorKind::Invalid) if the member is already connected, or has another observer.
@@ -20,8 +21,8 @@ pub fn connect<A: App>(node: &RaftNode<A>) -> Result<(), Error> {
 
 /// As [`connect`], and adds `labels` to every metric. Use it if a process has several members.
 ///
-/// A metric's own label replaces one of the same name. Those are `kind`, `member`, `node`, `outcome`, `release`, `role`
-/// and `stage`.
+/// A metric's own label replaces one of the same name. Those are `kind`, `member`, `node`, `outcome`, `reason`, `release`,
+/// `role`, `stage` and `state`.
 ///
 /// # Errors
 /// As [`connect`].
@@ -33,6 +34,7 @@ pub fn connect_with_labels<A: App>(node: &RaftNode<A>, labels: &[(&str, &str)]) 
     let log_sync = registry.histogram("blockraft_put_stage_seconds", help, &[("stage", "log_write")]);
     let snapshot = registry.histogram("blockraft_snapshot_seconds", "Time to write a snapshot file.", &[]);
     let requests = Requests::new(registry.clone());
+    let stops = Stops::new(registry.clone());
     let status = Mutex::new(Status::new(registry, node.stats().node_id));
     node.observe(move |measurement| match measurement {
         Measurement::Status(now) => status.lock().record(now),
@@ -40,6 +42,7 @@ pub fn connect_with_labels<A: App>(node: &RaftNode<A>, labels: &[(&str, &str)]) 
         Measurement::Apply(time) => apply.record(time),
         Measurement::LogSync(time) => log_sync.record(time),
         Measurement::Snapshot(time) => snapshot.record(time),
+        Measurement::Stop(reason) => stops.record(reason),
         _ => {}
     })
 }

@@ -1,8 +1,8 @@
 //! Reports the measurements of a [`RaftNode`](blockraft_raft::RaftNode) through the [`metrics`] facade.
 //!
 //! Install a recorder, such as that of `metrics-exporter-prometheus`, and then call [`connect`]. The metrics cover
-//! requests by outcome, the log's size, replication lag, leader changes, and the latencies of applies, log syncs and
-//! snapshots. A figure that blockraft's IPFS node also has gets the same name, type and labels.
+//! requests by outcome, the log's size, replication lag, leader changes, stored, missing and repaired blocks, and the
+//! latencies of applies, log syncs and snapshots. A figure that blockraft's IPFS node also has gets the same name, type and labels.
 //!
 //! Layer 5, built on `blockraft-raft`. For another metrics system, call
 //! [`RaftNode::observe`](blockraft_raft::RaftNode::observe) instead.
@@ -28,6 +28,8 @@ mod connection;
 mod registry;
 mod requests;
 mod status;
+mod stops;
+mod store;
 #[cfg(test)]
 mod tests;
 

@@ -1,5 +1,7 @@
 //! Registers metrics with their help texts and the user's labels.
 
+use core::fmt::Debug;
+
 use metrics::{
     Counter, Gauge, Histogram, Label, Unit, counter, describe_counter, describe_gauge, describe_histogram, gauge,
     histogram,
@@ -34,6 +36,18 @@ impl Registry {
         let common = self.common.iter().filter(|label| own.iter().all(|(name, _)| *name != label.key()));
         common.cloned().chain(own.iter().map(label)).collect()
     }
+}
+
+/// The label of a variant. A kind of error that `blockraft-raft` adds later thus gets its own label.
+pub(crate) fn snake_case(variant: &dyn Debug) -> String {
+    let mut label = String::new();
+    for letter in format!("{variant:?}").chars() {
+        if letter.is_ascii_uppercase() && !label.is_empty() {
+            label.push('_');
+        }
+        label.push(letter.to_ascii_lowercase());
+    }
+    label
 }
 
 fn label(&(name, value): &(&str, &str)) -> Label {

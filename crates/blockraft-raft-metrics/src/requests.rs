@@ -1,12 +1,11 @@
 //! Counts and times requests.
 
-use core::fmt::Debug;
 use core::time::Duration;
 
 use blockraft_raft::{ErrorKind, RequestKind, RequestOutcome};
 use metrics::{Counter, Histogram};
 
-use crate::registry::Registry;
+use crate::registry::{Registry, snake_case};
 
 pub(crate) struct Requests {
     registry: Registry,
@@ -38,18 +37,6 @@ fn counter(registry: &Registry, kind: RequestKind, outcome: RequestOutcome) -> C
     let outcome = if let RequestOutcome::Error(error) = outcome { snake_case(&error) } else { snake_case(&outcome) };
     let help = "Writes and linearizable reads that were called on this node, by outcome.";
     registry.counter("blockraft_requests_total", help, &[("kind", &snake_case(&kind)), ("outcome", &outcome)])
-}
-
-/// The label of a variant. A kind of error that `blockraft-raft` adds later thus gets its own label.
-fn snake_case(variant: &dyn Debug) -> String {
-    let mut label = String::new();
-    for letter in format!("{variant:?}").chars() {
-        if letter.is_ascii_uppercase() && !label.is_empty() {
-            label.push('_');
-        }
-        label.push(letter.to_ascii_lowercase());
-    }
-    label
 }
 
 /// These counters exist from the start, so that `rate` sees their first increase, and cost no lookup in the recorder.

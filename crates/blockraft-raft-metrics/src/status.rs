@@ -6,6 +6,7 @@ use blockraft_raft::{MemberStatus, NodeId, Role, Term};
 use metrics::{Counter, Gauge};
 
 use crate::registry::Registry;
+use crate::store::Store;
 
 pub(crate) struct Status {
     registry: Registry,
@@ -20,6 +21,8 @@ pub(crate) struct Status {
     counted: Option<Term>,
     /// Everyone who has been a peer. The facade can't remove a series, so one that no longer applies is set to NaN.
     peers: BTreeMap<NodeId, Peer>,
+    /// `None` until the member has reported a block store.
+    store: Option<Store>,
 }
 
 struct Peer {
@@ -43,16 +46,29 @@ impl Status {
         let leader_changes = registry.counter("blockraft_leader_changes_total", help, &[]);
         let help = "How long the oldest committed command has waited to be applied, here or at a majority.";
         let backlog = registry.gauge("blockraft_apply_backlog_seconds", help, &[]);
-        Self { registry, info, roles, gauges, counters, leader_changes, backlog, counted: None, peers: BTreeMap::new() }
+        Self {
+            registry,
+            info,
+            roles,
+            gauges,
+            counters,
+            leader_changes,
+            backlog,
+            counted: None,
+            peers: BTreeMap::new(),
+            store: None,
+        }
     }
 
     pub(crate) fn record(&mut self, status: &MemberStatus) {
-        self.info.set(1);
+        // The facade can't remove a series. With its last value, a deleted group would raise alerts for ever.
+        let set = |gauge: &Gauge, value: f64| gauge.set(if status.has_stopped { f64::NAN } else { value });
+        set(&self.info, 1.0);
         for (role, gauge) in &self.roles {
-            gauge.set(u8::from(*role == status.stats.state && !status.has_stopped));
+            set(gauge, f64::from(*role == status.stats.state));
         }
         for (figure, gauge) in &self.gauges {
-            gauge.set(figure(status) as f64);
+            set(gauge, figure(status) as f64);
         }
         for (figure, counter, added) in &mut self.counters {
             let total = figure(status).max(*added);
@@ -62,7 +78,13 @@ impl Status {
             self.counted = Some(status.stats.term);
             self.leader_changes.increment(1);
         }
-        self.backlog.set(status.apply_backlog);
+        set(&self.backlog, status.apply_backlog.as_secs_f64());
+        if let Some(now) = &status.store {
+            self.store.get_or_insert_with(|| Store::new(&self.registry)).record(now);
+        }
+        if let Some(store) = self.store.as_ref().filter(|_| status.has_stopped) {
+            store.end();
+        }
         self.record_peers(status);
     }
 
@@ -77,7 +99,7 @@ impl Status {
         for (id, peer) in &mut self.peers {
             if peer.is_member && status.peers.iter().all(|health| health.id != *id) {
                 peer.is_member = false;
-                peer.connected.set(if status.has_stopped { 0.0 } else { f64::NAN });
+                peer.connected.set(f64::NAN);
                 peer.lag.set(f64::NAN);
             }
         }

@@ -1,14 +1,17 @@
 //! Runs groups in memory on a paused clock, and reads their metrics as Prometheus would.
 
 use core::time::Duration;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::sync::Arc;
 
 use blockraft_raft::{
     App, COMMAND_BYTES_MAX, ErrorKind, MemoryStorage, Network, NodeId, RaftNode, Snapshot, SnapshotReader,
 };
+use blockraft_raft_blocks::{BlockNode, Bytes, Cid, CidBlocks, CidStore, StoreResult};
 use metrics::set_default_local_recorder;
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusRecorder};
+use parking_lot::Mutex;
 use tokio::time::{sleep, timeout};
 
 use crate::{BUCKETS, connect, connect_with_labels};
@@ -20,6 +23,7 @@ impl App for Length {
     type Reply = ();
 
     fn apply(&mut self, text: String) {
+        assert_ne!(text, FATAL);
         self.0 += text.len();
     }
 
@@ -32,6 +36,8 @@ impl App for Length {
         Ok(())
     }
 }
+
+const FATAL: &str = "panic";
 
 type Node = RaftNode<Length>;
 
@@ -179,11 +185,11 @@ async fn a_member_that_is_down_lags_until_it_is_removed() {
     assert_eq!([of("member_lag_entries", down), of("peer_connected", down)], ["NaN", "NaN"]);
 
     leader.shutdown().await;
-    assert_eq!([of("member_lag_entries", up), of("peer_connected", up)], ["NaN", "0"]);
+    assert_eq!([of("member_lag_entries", up), of("peer_connected", up)], ["NaN", "NaN"]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn dropping_the_last_handle_stops_a_connected_member_and_clears_its_role() {
+async fn dropping_the_last_handle_stops_a_connected_member_and_ends_its_gauges() {
     let recorder = recorder();
     let _installed = set_default_local_recorder(&recorder);
     let node = single().await;
@@ -194,9 +200,94 @@ async fn dropping_the_last_handle_stops_a_connected_member_and_clears_its_role()
     let freed = async { while leadership.changed().await.is_ok() {} };
     timeout(Duration::from_secs(60), freed).await.unwrap();
 
-    for series in ["role{role=leader}", "role{role=learner}", "leader_known"] {
-        assert_eq!(number(&recorder, series), 0, "{series}");
+    assert_gauges_ended(&recorder);
+    assert_eq!(number(&recorder, "stops_total{reason=stopped}"), 1);
+    assert_eq!(number(&recorder, "stops_total{reason=failed}"), 0);
+}
+
+fn assert_gauges_ended(recorder: &PrometheusRecorder) {
+    let page = recorder.handle().render();
+    let gauges = Vec::from_iter(page.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.strip_suffix(" gauge")));
+    assert!(gauges.contains(&"blockraft_leader_known"), "{page}");
+    for line in page.lines().filter(|line| line.split(['{', ' ']).next().is_some_and(|name| gauges.contains(&name))) {
+        assert!(line.ends_with(" NaN"), "{line}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failure_is_counted_although_the_gauges_end() {
+    let recorder = recorder();
+    let _installed = set_default_local_recorder(&recorder);
+    let node = single().await;
+    connect(&node).unwrap();
+
+    node.append_entry(FATAL.to_owned()).await.unwrap_err();
+    node.stopped().await;
+
+    assert_gauges_ended(&recorder);
+    assert_eq!(number(&recorder, "stops_total{reason=failed}"), 1);
+}
+
+#[derive(Default)]
+struct Store(Mutex<BTreeMap<Cid, Bytes>>);
+
+impl CidStore for Store {
+    async fn put_many(&self, blocks: &[(Cid, Bytes)]) -> StoreResult<()> {
+        self.0.lock().extend(blocks.iter().cloned());
+        Ok(())
+    }
+
+    async fn get(&self, cid: &Cid) -> StoreResult<Option<Bytes>> {
+        Ok(self.0.lock().get(cid).cloned())
+    }
+
+    async fn has(&self, cid: &Cid) -> StoreResult<bool> {
+        Ok(self.0.lock().contains_key(cid))
+    }
+
+    async fn delete_many(&self, cids: &[Cid]) -> StoreResult<()> {
+        self.0.lock().retain(|cid, _| !cids.contains(cid));
+        Ok(())
+    }
+
+    async fn flush(&self) -> StoreResult<()> {
+        Ok(())
+    }
+}
+
+/// A connected single member with two blocks. One of them is lost.
+async fn with_lost_block() -> RaftNode<CidBlocks<Arc<Store>>> {
+    let store = Arc::new(Store::default());
+    let builder = RaftNode::builder(NodeId(1), CidBlocks::durable(Arc::clone(&store)));
+    let builder = builder.members("1=a:1").transport(Network::new()).in_memory(&MemoryStorage::new());
+    let node = builder.start().await.unwrap();
+    connect(&node).unwrap();
+    node.put("kept").await.unwrap();
+    let lost = node.put("lost").await.unwrap();
+    node.snapshot().await.unwrap();
+    store.0.lock().remove(&lost).unwrap();
+    node.get(&lost).await.unwrap_err();
+    next_status().await;
+    node
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_gauges_of_a_block_store_follow_it_until_the_member_stops() {
+    let recorder = recorder();
+    let _installed = set_default_local_recorder(&recorder);
+    let node = with_lost_block().await;
+    let series = [
+        "blocks",
+        "blocks_missing",
+        "blocks_lost",
+        "blocks_repaired_total",
+        "store_state{state=working}",
+        "store_state{state=full}",
+    ];
+    assert_eq!(series.map(|series| number(&recorder, series)), [2, 1, 1, 0, 1, 0]);
+
+    node.shutdown().await;
+    assert_gauges_ended(&recorder);
 }
 
 #[tokio::test(start_paused = true)]
@@ -210,7 +301,7 @@ async fn a_stopped_member_can_be_connected_but_only_once() {
     assert_eq!(connect(&node).unwrap_err().kind(), ErrorKind::Invalid);
     node.append_entry(String::new()).await.unwrap_err();
 
-    assert_eq!(number(&recorder, "role{role=learner}"), 0);
+    assert_gauges_ended(&recorder);
     assert_eq!(number(&recorder, "requests_total{kind=write,outcome=stopped}"), 1);
 }
 
@@ -228,6 +319,7 @@ async fn every_metric_has_a_help_text_and_is_in_the_manual_with_its_type() {
     let recorder = recorder();
     let _installed = set_default_local_recorder(&recorder);
     let _nodes = three().await;
+    let _store = with_lost_block().await;
     let page = recorder.handle().render();
     let manual = |name| std::fs::read_to_string(format!("{}/../../docs/{name}", env!("CARGO_MANIFEST_DIR"))).unwrap();
     let (own, of_ipfs_node) = (manual("rust/metrics.md"), manual("reference/metrics.md"));
@@ -244,10 +336,20 @@ async fn every_metric_has_a_help_text_and_is_in_the_manual_with_its_type() {
     let expected = [
         "apply_backlog_seconds",
         "apply_seconds",
+        "blocks_lost",
+        "blocks_missing",
         "leader_changes_total",
         "request_seconds",
         "requests_total",
         "snapshot_seconds",
+        "stops_total",
     ];
     assert_eq!(new, expected.into());
+}
+
+#[cfg(seeded_bugs)]
+#[test]
+fn gauges_that_outlive_their_member_are_caught() {
+    crate::planted::choose(Some("GaugesOutliveMember"));
+    assert!(std::panic::catch_unwind(a_failure_is_counted_although_the_gauges_end).is_err());
 }

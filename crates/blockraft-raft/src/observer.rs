@@ -15,6 +15,7 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::error::{Error, ErrorKind};
+use crate::external::report::{BlockHealth, StoreReport};
 use crate::health::PeerHealth;
 
 /// What a member reports to the function that you pass to [`RaftNode::observe`](crate::RaftNode::observe).
@@ -40,6 +41,8 @@ pub enum Measurement<'a> {
     LogSync(Duration),
     /// The time to write, or fail to write, the member's snapshot file.
     Snapshot(Duration),
+    /// The member has stopped, and [`stopped`](crate::RaftNode::stopped) returns an error of this kind.
+    Stop(ErrorKind),
 }
 
 /// The calls that [`Measurement::Request`] reports.
@@ -83,8 +86,28 @@ pub struct MemberStatus {
     /// For how long the oldest committed command has waited to be applied, at this member or at a majority of the
     /// voters. Under overload, it approaches half the request timeout.
     pub apply_backlog: Duration,
+    /// The member's block store; `None` without one, and until the member has found its group.
+    pub store: Option<StoreStatus>,
     /// Whether the member has stopped. If so, this is the last status.
     pub has_stopped: bool,
+}
+
+/// The value of [`MemberStatus::store`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct StoreStatus {
+    /// The replicated blocks that the member lists, including the missing ones.
+    pub blocks: u64,
+    /// The missing and the lost blocks, and whether the store is full.
+    pub health: BlockHealth,
+    /// The missing or damaged blocks that the member has fetched from its peers since the start, also to catch up.
+    pub repaired: u64,
+}
+
+impl StoreStatus {
+    pub(crate) const fn of(report: &StoreReport) -> Self {
+        Self { blocks: report.blocks, health: report.health, repaired: report.repaired }
+    }
 }
 
 /// The place for a member's observer.
@@ -147,7 +170,7 @@ impl Observer {
     }
 
     /// Reports are made in destructors, where a second panic would abort the process.
-    fn report(&self, measurement: Measurement<'_>) {
+    pub(crate) fn report(&self, measurement: Measurement<'_>) {
         if let Some(function) = self.function.get() {
             let _shown_by_the_panic_hook = catch_unwind(AssertUnwindSafe(|| function(measurement)));
         }

@@ -1,0 +1,34 @@
+//! Counts why members stop, which their gauges no longer show.
+
+use blockraft_raft::ErrorKind;
+use metrics::Counter;
+
+use crate::registry::{Registry, snake_case};
+
+pub(crate) struct Stops {
+    registry: Registry,
+    /// These exist from the start, so that `increase` sees the first failure.
+    failures: [(ErrorKind, Counter); 4],
+}
+
+impl Stops {
+    pub(crate) fn new(registry: Registry) -> Self {
+        let failures = FAILURES.map(|reason| (reason, counter(&registry, reason)));
+        Self { registry, failures }
+    }
+
+    pub(crate) fn record(&self, reason: ErrorKind) {
+        match self.failures.iter().find(|(known, _)| *known == reason) {
+            Some((_, counter)) => counter.increment(1),
+            None => counter(&self.registry, reason).increment(1),
+        }
+    }
+}
+
+fn counter(registry: &Registry, reason: ErrorKind) -> Counter {
+    let help = "Times that the member has stopped, by the kind of the reason.";
+    registry.counter("blockraft_stops_total", help, &[("reason", &snake_case(&reason))])
+}
+
+const FAILURES: [ErrorKind; 4] =
+    [ErrorKind::Failed, ErrorKind::StorageFull, ErrorKind::DataLost, ErrorKind::Unsupported];
