@@ -9,6 +9,7 @@ mod bucket_space;
 mod catch_up;
 mod clocks;
 mod collections;
+mod damaged_logs;
 mod damaged_transfers;
 mod deletes;
 mod fencing;

@@ -186,6 +186,7 @@ mod body_cache;
 mod clock;
 mod compaction;
 mod condition;
+mod damage;
 mod handover;
 mod held;
 mod inbox;

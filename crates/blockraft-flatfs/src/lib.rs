@@ -27,7 +27,7 @@
 //! _OWNER            one line that names the group and the member that use the store
 //! X3/CIQF…X3Y.data  a block; its key is the multihash in upper-case base32 without padding
 //! .temp/            files that are being written; deleted at each open
-//! .lock             only on Windows, which can't lock a directory; exists while the store is open for writing
+//! .lock             locked while the store is open, which also keeps out other machines on NFS
 //! diskUsage.cache   Kubo's record of the total size; deleted before the first change, so that Kubo computes it again
 //! ```
 //!
@@ -35,8 +35,8 @@
 //! directories must be writable, and on the same mount as `SHARDING`. On Unix, [`Flatfs::open`] checks that.
 //!
 //! A member writes `_OWNER` when it claims the store, and Kubo ignores the file. By this label, the member notices a volume
-//! that isn't mounted, and refuses the store of another group. To reuse a store for another group, stop its member and
-//! delete `_OWNER`. A member with a new Raft directory replaces the label by itself. A read-only store keeps the label that
+//! that isn't mounted, and refuses the store of another group. To reuse a store for another group, stop its member, and
+//! start the new one with `Builder::take_over_store`, or delete `_OWNER`. A read-only store keeps the label that
 //! it has.
 //!
 //! # Durability

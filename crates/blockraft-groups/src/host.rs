@@ -137,6 +137,8 @@ impl Host {
     }
 
     /// The names of the stored groups, each with its member's id. Start them again after a restart.
+    ///
+    /// A member on disk that has never had a group, such as after a failed restore, isn't listed. The call reads the disk.
     #[must_use]
     pub fn groups(&self) -> Vec<(String, NodeId)> {
         self.shared.registry.members()

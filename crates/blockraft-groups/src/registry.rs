@@ -13,7 +13,7 @@ use std::fs::{self, File, TryLockError};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use blockraft_platform::{open_lock_file, sync_directory, sync_parent, sync_with_ancestors};
+use blockraft_platform::{DataPath, open_lock_file, sync_directory, sync_parent, sync_with_ancestors};
 use blockraft_raft::has_never_joined;
 use blockraft_types::NodeId;
 use parking_lot::Mutex;
@@ -26,6 +26,7 @@ pub(crate) struct Registry {
     root: PathBuf,
     records: Mutex<BTreeMap<String, Record>>,
     _lock: File,
+    _data: DataPath,
 }
 
 /// What a host knows about one group.
@@ -68,7 +69,8 @@ impl Registry {
                 return Err(io::Error::other(format!("it has two members of the group `{group}`: move one away")));
             }
         }
-        Ok(Self { root, records: Mutex::new(records), _lock: lock })
+        let data = DataPath::mark_entries(&root, |name| name == "lock" || parse(name).is_some())?;
+        Ok(Self { root, records: Mutex::new(records), _lock: lock, _data: data })
     }
 
     /// Omits members without a group: a program that restarted them as if they had one could bootstrap an empty group.

@@ -12,7 +12,7 @@
 //! FORMAT      engine and version; named FORMAT.new until the other files are durable
 //! FORMAT.next replaces FORMAT when the version is raised; ignored if a crash leaves it behind
 //! migration/  the new log while a migration copies it
-//! log.lock    on Windows, which can't lock the directory itself
+//! log.lock    locked while the log is open; Unix also locks the directory, as release 0.7.0 does
 //! ```
 //!
 //! A RocksDB log also has a `FORMAT` file, so each engine refuses the others' directories. No two engines share the

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use blockraft_log::Cause;
+use blockraft_log::Damage;
 use blockraft_log_directory::Refusal;
 use thiserror::Error;
 
@@ -30,7 +30,7 @@ pub enum OpenError {
         "the log is damaged: check the disk, remove this member from its cluster, and add one with a new id and an \
          empty directory"
     )]
-    Damaged(#[source] Cause),
+    Damaged(#[source] Damage),
     /// The file system refused.
     #[error("can't read or write the log")]
     Io(#[from] io::Error),
@@ -42,7 +42,7 @@ impl OpenError {
             Refusal::Locked => Self::Locked,
             Refusal::Foreign => Self::Foreign,
             Refusal::Newer { found } => Self::Newer { found },
-            Refusal::Damaged(cause) => Self::Damaged(cause),
+            Refusal::Damaged(cause) => Self::Damaged(Damage::new(cause)),
             Refusal::Io(error) => Self::Io(error),
         }
     }

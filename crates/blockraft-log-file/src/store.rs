@@ -74,7 +74,7 @@ impl FileLog {
         let reader = Arc::new(Reader::new(volume, index));
         let groups = load(&reader).map_err(|error| match error {
             ReadError::Failed { source, .. } => OpenError::Io(std::io::Error::other(source)),
-            error => OpenError::Damaged(error.into()),
+            error => OpenError::Damaged(blockraft_log::Damage::new(error)),
         })?;
         watermark.confirm(frames).map_err(OpenError::refused)?;
         let appender = Appender::resume(&reader, frames, watermark, tuning)?;

@@ -35,6 +35,7 @@ fn open_or_format(path: &Path) -> Result<RocksLog, Cause> {
             Err(FormatError::Formatted { path }) => Err(damaged(OpenError::NotALog { path })),
             Err(error) => Err(error.into()),
         },
+        Err(error @ OpenError::VersionRecordDamaged { .. }) => Err(damaged(error)),
         Err(error) if error.is_damage() => Err(damaged(error)),
         Err(
             error @ (OpenError::LostTail { .. }

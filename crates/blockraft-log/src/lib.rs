@@ -72,7 +72,7 @@ pub mod suite;
 
 pub use admission::Admission;
 pub use batch::Batch;
-pub use cause::Cause;
+pub use cause::{Cause, Damage};
 pub use faulty::{FailingWrite, FaultyLog, LogFaults, Reached, Stall};
 pub use memory::{MemoryDisk, MemoryLog, Syncs};
 pub use reader::{ENTRY_OVERHEAD_BYTES, LogReader, ReadError};

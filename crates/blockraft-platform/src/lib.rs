@@ -26,22 +26,26 @@
 //! - On macOS, `sync_all` and `sync_data` empty the drive's whole cache (`F_FULLFSYNC`). To sync many files, call `fsync`
 //!   on each, and `sync_all` once.
 
+mod data_path;
 mod directory;
 pub mod durable_file;
 #[cfg(windows)]
 mod errno;
 #[cfg(windows)]
 mod file_ext;
+mod lock_file;
 mod space;
 
 #[cfg(unix)]
 pub use std::os::unix::fs::FileExt;
 
+pub use data_path::DataPath;
 pub use directory::{open_lock_file, sync_directory, sync_parent, sync_with_ancestors};
 #[cfg(windows)]
 pub use errno::Errno;
 #[cfg(windows)]
 pub use file_ext::FileExt;
+pub use lock_file::LockFile;
 #[cfg(unix)]
 pub use rustix::io::Errno;
-pub use space::{Volume, allocate, allocated_bytes};
+pub use space::{Volume, allocate, allocated_bytes, is_allocated};

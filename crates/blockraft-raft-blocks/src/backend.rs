@@ -21,6 +21,10 @@ pub(crate) enum Effect<Block> {
     Adopt {
         mark: Option<u64>,
     },
+    /// As `Adopt`, for a file whose codec is unknown. Every CID with its multihash then finds it.
+    AdoptMultihash {
+        mark: u64,
+    },
     /// Makes all CIDs with the same multihash name one block.
     IgnoreCodecs,
 }
@@ -72,6 +76,8 @@ pub(crate) trait Backend: Send + Sync + 'static {
     fn put_fetched(&self, blocks: &[Self::Block]) -> impl Future<Output = io::Result<Unreadable>>;
     fn delete_many(&self, ids: &[Self::Id]) -> impl Future<Output = io::Result<()>>;
     fn flush(&self) -> impl Future<Output = io::Result<()>>;
+    /// Whether the store has any block; `None` if it can't tell.
+    fn has_any(&self) -> impl Future<Output = Option<bool>>;
     /// `None` also for a store that keeps no label.
     fn owner(&self) -> impl Future<Output = io::Result<Option<String>>>;
     fn set_owner(&self, label: &str) -> impl Future<Output = io::Result<()>>;

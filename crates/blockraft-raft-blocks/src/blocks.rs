@@ -74,7 +74,8 @@ impl Blocks {
     /// [`CidBlocks::get`](crate::CidBlocks::get).
     ///
     /// # Errors
-    /// Neither this member nor a connected one has an intact copy.
+    /// Neither this member nor a connected one has an intact copy. Once the member has stopped, the future doesn't keep
+    /// the store open, and its error contains a [`blockraft_raft::Error`] of the kind `Stopped`.
     pub fn fetch(&self, multihash: Multihash) -> impl Future<Output = io::Result<Option<Block>>> + Send + use<> {
         self.0.fetch(&key(&multihash))
     }
@@ -128,9 +129,18 @@ impl Blocks {
     /// Deletes blocks from this member's store, and skips those that are replicated.
     ///
     /// # Errors
-    /// The store failed.
+    /// The store failed, or it wasn't empty at the first start, and you haven't called
+    /// [`give_up_untracked`](Self::give_up_untracked).
     pub fn delete_untracked(&self, multihashes: impl IntoIterator<Item = Multihash>) -> io::Result<()> {
         self.0.delete_untracked(multihashes.into_iter().map(|multihash| key(&multihash)))
+    }
+
+    /// See [`CidBlocks::give_up_untracked`](crate::CidBlocks::give_up_untracked).
+    ///
+    /// # Errors
+    /// The store or the member's directory failed.
+    pub fn give_up_untracked(&self) -> io::Result<()> {
+        self.0.give_up_untracked()
     }
 }
 
@@ -292,6 +302,11 @@ impl Backend for Arc<dyn BlockStore> {
     /// The writes of a [`BlockStore`] are durable when they return.
     async fn flush(&self) -> io::Result<()> {
         Ok(())
+    }
+
+    async fn has_any(&self) -> Option<bool> {
+        let page = (**self).list(None, 1).await.ok()?;
+        if page.entries.is_empty() { page.next.is_none().then_some(false) } else { Some(true) }
     }
 
     async fn owner(&self) -> io::Result<Option<String>> {

@@ -19,14 +19,20 @@ use crate::log_entries::{ENTRY_COMMANDS_MAX, append, count_changes, in_entries};
 /// The members of [`CidBlocks`](crate::CidBlocks) and of [`BlocksWithState`](crate::BlocksWithState) have these calls, also within
 /// [`Deduplicated`](blockraft_raft::Deduplicated).
 ///
-/// The calls for many blocks take any number of them, in several log entries, so a failed call may have done a part. They repeat
-/// an entry whose outcome is unknown, which can undo another caller's concurrent change of the same block. For all-or-nothing
-/// changes, pass [`CidCommand`]s to [`RaftNode::append_entries`].
+/// The calls for many blocks take any number of them, in several log entries, so a failed call may have done a part. Each part
+/// takes effect at most once. They wait through elections and overload for 30 seconds beyond the request timeout.
+/// For all-or-nothing changes, pass [`CidCommand`]s to [`RaftNode::append_entries`].
+///
+/// # Holds
+///
+/// A put or an adoption gives `BlockNode` a *hold* on its block, and a delete releases it. A [`StateLogic`](crate::StateLogic) has
+/// holds of its own. A block is deleted when nobody holds it. Reads find the blocks of both, but the counts that puts, adoptions
+/// and deletes return are about the caller's own holds. Holds aren't counted: one delete releases any number of puts.
 pub trait BlockNode: sealed::Sealed {
     /// Stores `bytes` as a raw block, and returns its CID. For other codecs, see [`cid_of`] and [`put_many`](Self::put_many).
     fn put(&self, bytes: impl Into<Bytes>) -> impl Future<Output = Result<Cid, BlockError>> + Send;
 
-    /// Verifies and stores blocks, and returns how many of them are new. It takes them from `blocks` as it needs them.
+    /// Verifies and stores blocks, and returns how many of them weren't [held](Self#holds) yet. It takes them from `blocks` as it needs them.
     fn put_many<B: Into<Bytes>>(
         &self,
         blocks: impl IntoIterator<Item = (Cid, B), IntoIter: Send> + Send,
@@ -38,7 +44,8 @@ pub trait BlockNode: sealed::Sealed {
     /// As [`get`](Self::get), for several blocks at once.
     fn get_many(&self, cids: &[Cid]) -> impl Future<Output = Result<Vec<Option<Bytes>>, BlockError>> + Send;
 
-    /// Deletes blocks on every member, and returns how many of them were replicated.
+    /// Releases the [holds](Self#holds) on blocks, and returns how many there were. Each block is deleted on every member, unless a
+    /// [`StateLogic`](crate::StateLogic) holds it.
     fn delete_many(
         &self,
         cids: impl IntoIterator<Item = Cid, IntoIter: Send> + Send,
@@ -50,12 +57,18 @@ pub trait BlockNode: sealed::Sealed {
     /// returns once a majority of the voters has them all; until then, this member may have the only copy. If it is
     /// interrupted, repeat it.
     ///
+    /// A store that is keyed by multihash, like Kubo's, lists its files under raw CIDs. Every CID with the multihash finds such a
+    /// block, and deletes it, and inline CIDs are always present from then on. A block that is also put stays under the CID of
+    /// that put, until that CID is deleted.
+    ///
     /// A block that this member deletes before or during the call stays deleted, although the listing may still have its file.
     ///
     /// # Errors
     /// The call skips an error in `cids`, and a block that the store lacks or can't read, that has an unknown hash function, or
     /// that is larger than 64 MiB less 6 bytes. It adopts all other blocks, and then fails with an error that has a
     /// [`partial_adoption`](BlockError::partial_adoption). After any other error, the adoption may be unfinished.
+    ///
+    /// A store that is keyed by multihash is refused while a member may run release 0.7.0, unless the group ignores codecs.
     fn adopt(
         &self,
         cids: impl IntoIterator<Item = io::Result<Cid>, IntoIter: Send> + Send,
@@ -64,8 +77,7 @@ pub trait BlockNode: sealed::Sealed {
     /// Makes the group identify blocks by their multihash alone, as Kubo does. This can't be undone, and may be repeated.
     ///
     /// From now on, `get`, `has`, puts and deletes treat all CIDs with the same multihash as one block, whatever their version
-    /// and codec. So the CIDs that Kubo prints find the blocks of an adopted repository, which are listed under raw CIDs. An
-    /// inline CID is always present, since it contains its bytes.
+    /// and codec. An inline CID is always present, since it contains its bytes. [`adopt`](Self::adopt) doesn't need this call.
     fn ignore_codecs(&self) -> impl Future<Output = Result<(), BlockError>> + Send;
 }
 

@@ -69,7 +69,8 @@ impl<S: CidStore> CidBlocks<S> {
     /// still linearizable: `node.read(|blocks| blocks.get(&cid)).await?.await?`. So a block that is deleted meanwhile may be absent.
     ///
     /// # Errors
-    /// Neither this member nor a connected one has an intact copy.
+    /// Neither this member nor a connected one has an intact copy. Once the member has stopped, the future doesn't keep
+    /// the store open, and its error contains a [`blockraft_raft::Error`] of the kind `Stopped`.
     pub fn get(&self, cid: &Cid) -> impl Future<Output = io::Result<Option<Bytes>>> + Send + use<S> {
         let inline = self.is_inline(cid).then(|| Bytes::copy_from_slice(cid.hash().digest()));
         let block = self.0.fetch(&key(cid));
@@ -90,7 +91,7 @@ impl<S: CidStore> CidBlocks<S> {
 
     /// Whether the block is read from the CID itself.
     pub(crate) fn is_inline(&self, cid: &Cid) -> bool {
-        cid.hash().code() == IDENTITY && self.ignores_codecs()
+        cid.hash().code() == IDENTITY && self.0.copies.read().list().rules().looks_up_multihashes()
     }
 
     /// The number of replicated blocks.
@@ -122,8 +123,7 @@ impl<S: CidStore> CidBlocks<S> {
     /// Deletes blocks from this member's store, and skips those that are replicated. Call it in
     /// `RaftNode::read_blocking` with the store's own listing, to reclaim the space of deletes that the store missed.
     ///
-    /// A store misses deletes if it is rolled back. Blocks
-    /// that were in the store before the first start are untracked too, so adopt those that you need first.
+    /// A store misses deletes if it is rolled back, or was seeded with an old copy.
     ///
     /// ```rust
     /// # use blockraft_raft::RaftNode;
@@ -134,9 +134,23 @@ impl<S: CidStore> CidBlocks<S> {
     /// ```
     ///
     /// # Errors
-    /// The store failed, or an [adoption](crate::BlockNode::adopt) at this member is running, was interrupted or has skipped blocks.
+    /// The store failed, or an [adoption](crate::BlockNode::adopt) at this member is running. Until you call
+    /// [`give_up_untracked`](Self::give_up_untracked), the call also fails if the store may have blocks that this member has
+    /// never listed: if it wasn't [known to be empty](CidStore::has_any) at the first start, was replaced since, or has an
+    /// unfinished adoption.
     pub fn delete_untracked(&self, cids: impl IntoIterator<Item = Cid>) -> io::Result<()> {
         self.0.delete_untracked(cids.into_iter().map(|cid| key(&cid)))
+    }
+
+    /// Declares that nobody needs the blocks in this member's store that aren't replicated, so that
+    /// [`delete_untracked`](Self::delete_untracked) may delete them. Adopt those that you need first.
+    ///
+    /// Call it in `RaftNode::read_blocking`. It deletes nothing, and holds until the member finds its store replaced.
+    ///
+    /// # Errors
+    /// The store or the member's directory failed.
+    pub fn give_up_untracked(&self) -> io::Result<()> {
+        self.0.give_up_untracked()
     }
 }
 
@@ -305,13 +319,14 @@ impl<S: CidStore> Backend for CidBackend<S> {
             Action::Put(bytes) => Effect::Put((cid, bytes)),
             Action::Delete => Effect::Delete,
             Action::Adopt { mark } => Effect::Adopt { mark },
+            Action::AdoptMultihash { mark } => Effect::AdoptMultihash { mark },
             Action::IgnoreCodecs => Effect::IgnoreCodecs,
         };
         (key(&cid), effect)
     }
 
     fn adds_blocks(command: &CidCommand<S>) -> bool {
-        matches!(command.action, Action::Put(_) | Action::Adopt { .. })
+        matches!(command.action, Action::Put(_) | Action::Adopt { .. } | Action::AdoptMultihash { .. })
     }
 
     fn is_decodable(command: &CidCommand<S>) -> bool {
@@ -355,6 +370,10 @@ impl<S: CidStore> Backend for CidBackend<S> {
 
     async fn flush(&self) -> io::Result<()> {
         self.0.flush().await.map_err(|error| store_failed(&*error))
+    }
+
+    async fn has_any(&self) -> Option<bool> {
+        self.0.has_any().await
     }
 
     async fn owner(&self) -> io::Result<Option<String>> {

@@ -62,6 +62,13 @@ pub trait CidStore: Send + Sync + 'static {
     /// its puts replace present blocks: a block that was fetched from a peer isn't put again if it reads back.
     fn flush(&self) -> impl Future<Output = StoreResult<()>> + Send;
 
+    /// Whether the store has any block; `None` if it can't tell. Only a member with a new Raft directory asks.
+    ///
+    /// After `Some(false)`, [`delete_untracked`](crate::CidBlocks::delete_untracked) needs no further consent.
+    fn has_any(&self) -> impl Future<Output = Option<bool>> + Send {
+        async { None }
+    }
+
     /// The label of the last [`set_owner`](Self::set_owner); `None` if the store has none.
     fn owner(&self) -> impl Future<Output = StoreResult<Option<String>>> + Send {
         async { Ok(None) }
@@ -69,7 +76,8 @@ pub trait CidStore: Send + Sync + 'static {
 
     /// Durably and atomically keeps one line of text on the same volume as the blocks.
     ///
-    /// With this label, a member refuses the store of another group, and notices a volume that was swapped or isn't mounted.
+    /// With this label, a member refuses the store of another group, bootstraps no second group after the loss of its Raft
+    /// directory, and notices a volume that was swapped or isn't mounted.
     /// Without one, it notices only a store that has none of its blocks.
     fn set_owner(&self, _label: &str) -> impl Future<Output = StoreResult<()>> + Send {
         async { Ok(()) }
@@ -111,6 +119,10 @@ impl<S: CidStore> CidStore for Arc<S> {
 
     async fn flush(&self) -> StoreResult<()> {
         S::flush(self).await
+    }
+
+    async fn has_any(&self) -> Option<bool> {
+        S::has_any(self).await
     }
 
     async fn owner(&self) -> StoreResult<Option<String>> {

@@ -33,7 +33,7 @@ pub(crate) use self::repairs::Absence;
 #[cfg(test)]
 pub(crate) use self::saving::backpressure;
 pub(crate) use self::state::Copies;
-pub(crate) use self::state::ownership::{Record, group_of};
+pub(crate) use self::state::ownership::{Record, group_of, is_taken_over};
 pub(crate) use self::state::schedule::Job;
 
 use self::queue::Queue;
@@ -84,6 +84,7 @@ impl<B: Backend> Copies<B> {
             has_refused_fetched: false,
             last_error: None,
             progress: 0,
+            repaired: 0,
         }
     }
 
@@ -118,6 +119,8 @@ impl<B: Backend> Copies<B> {
         report.health.lost = lost;
         report.health.is_full = self.held.is_refused() || self.has_refused_fetched && can_be_fetched;
         report.progress = self.progress;
+        report.blocks = self.list.count();
+        report.repaired = self.repaired;
         report.is_recognised = self.ownership.is_recognised();
         report.unconfirmed_losses = self.list.rows.count(Set::Unconfirmed);
         report.error = self.store_error().map(|error| error.to_string());

@@ -23,7 +23,17 @@ pub enum BlockError {
     /// No intact copy of a block could be read, the store or its listing failed, or an adoption
     /// [skipped some blocks](Self::partial_adoption).
     #[error(transparent)]
-    Store(#[from] io::Error),
+    Store(io::Error),
+}
+
+/// A read that outlasts its member has the member's error inside.
+impl From<io::Error> for BlockError {
+    fn from(error: io::Error) -> Self {
+        match error.get_ref().and_then(|cause| cause.downcast_ref::<Error>()) {
+            Some(cause) if cause.kind() == blockraft_raft::ErrorKind::Stopped => Self::Raft(cause.clone()),
+            _ => Self::Store(error),
+        }
+    }
 }
 
 impl BlockError {

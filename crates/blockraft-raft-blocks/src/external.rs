@@ -5,24 +5,28 @@ use std::io;
 use std::sync::{Arc, OnceLock, Weak};
 
 use blockraft_raft::{
-    Attachment, EncodedCommand, ExternalCommands, ExternalStore, OriginalCommand, Peers, Repairer, Snapshot,
+    Attachment, EncodedCommand, ExternalCommands, ExternalStore, NewMember, OriginalCommand, Peers, Repairer, Snapshot,
     SnapshotPurpose, StoreFuture, StoreReport,
 };
 use bytes::Bytes;
 
 use crate::backend::Backend;
 use crate::replica::{Replica, needs_restart};
+use crate::rows::space::Gauge;
 use crate::task::{Task, finish};
+use crate::volume;
 
 pub(crate) struct External<B: Backend> {
     replica: Weak<Replica<B>>,
-    list_failure: Arc<OnceLock<String>>,
+    list_failure: Arc<OnceLock<blockraft_raft::Error>>,
+    gauge: Arc<Gauge>,
 }
 
 impl<B: Backend> Replica<B> {
     pub(crate) fn external(self: &Arc<Self>) -> Arc<External<B>> {
         let list_failure = Arc::clone(&self.copies.read().list().rows.failure);
-        Arc::new(External { replica: Arc::downgrade(self), list_failure })
+        let gauge = Arc::clone(&self.copies.read().list().rows.gauge);
+        Arc::new(External { replica: Arc::downgrade(self), list_failure, gauge })
     }
 
     pub(crate) fn repairer(self: &Arc<Self>) -> Repairer {
@@ -38,6 +42,10 @@ impl<B: Backend> External<B> {
 }
 
 impl<B: Backend> ExternalStore for External<B> {
+    fn objection(&self, member: &NewMember) -> io::Result<Option<String>> {
+        self.replica()?.objection(member)
+    }
+
     fn attach(&self, member: Attachment) -> io::Result<()> {
         self.replica()?.attach(member)
     }
@@ -50,10 +58,16 @@ impl<B: Backend> ExternalStore for External<B> {
                      forward `database` if the wrapper has no state",
                 ));
             }
-            Ok(Task::new(replica, peers))
+            Ok((volume::watch(Arc::clone(&replica), Arc::clone(&peers)), Task::new(replica, peers)))
         });
         match task {
-            Ok(task) => Box::pin(task.run()),
+            Ok((watch, task)) => Box::pin(async {
+                tokio::select! {
+                    biased;
+                    error = task.run() => error,
+                    error = watch => error,
+                }
+            }),
             Err(error) => Box::pin(async { error }),
         }
     }
@@ -64,7 +78,16 @@ impl<B: Backend> ExternalStore for External<B> {
     }
 
     fn report(&self) -> StoreReport {
-        self.replica().map(|replica| replica.copies.read().report()).unwrap_or_default()
+        let mut report = self.replica().map(|replica| replica.copies.read().report()).unwrap_or_default();
+        if self.gauge.is_full() {
+            report.health.is_full = true;
+            report.error.get_or_insert_with(|| "the volume of the block list is nearly full".to_owned());
+        }
+        report
+    }
+
+    fn is_volume_full(&self) -> bool {
+        self.gauge.is_full()
     }
 
     fn recheck_lost(&self) {
@@ -80,6 +103,10 @@ impl<B: Backend> ExternalStore for External<B> {
 
     fn snapshot_for(&self, purpose: SnapshotPurpose) -> Option<Snapshot> {
         self.replica().ok()?.snapshot_for(purpose)
+    }
+
+    fn enter_protocol_2(&self) -> io::Result<()> {
+        self.replica()?.copies.write().record_holds().map_err(needs_restart)
     }
 
     fn accept(&self) -> io::Result<()> {

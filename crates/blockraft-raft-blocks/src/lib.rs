@@ -40,7 +40,8 @@
 //! | **repaired** | yes | The store has a verified copy that no log entry protects. | nothing | stored, after a flush |
 //! | **deleted** | no | A delete was applied, and the file may still exist. | | gone, once the file is deleted; held or missing, if it is listed again |
 //!
-//! Any other file in the store is *untracked*.
+//! Any other file in the store is *untracked*. `delete_untracked` is refused unless the store was empty when the member got it,
+//! or the caller has given such files up.
 //!
 //! **A file is deleted** in three cases only:
 //!
@@ -121,6 +122,8 @@ mod decode;
 mod error;
 mod exchange;
 mod external;
+mod failure;
+mod holds;
 mod key;
 mod labels;
 mod list;
@@ -128,6 +131,7 @@ mod log_entries;
 // `blockraft-flatfs` tests the guides, since they use its store.
 #[cfg(all(doc, not(doctest)))]
 pub mod manual;
+mod parking;
 mod reads;
 mod recent_deletes;
 mod repair;
@@ -142,6 +146,7 @@ mod task;
 mod tests;
 mod thread_pool;
 mod threads;
+mod volume;
 mod work;
 
 pub use blockraft_blocks::{Block, BlockStore, HashCode, MemoryStore, Multihash};
@@ -158,5 +163,6 @@ pub use cid_command::{CidCommand, InvalidBlock, cid_of};
 pub use cid_store::{CidStore, StoreResult};
 pub use command::Command;
 pub use error::BlockError;
+pub use holds::Holders;
 pub use state::calls::StateNode;
 pub use state::{AttachedBlock, BlocksWithState, State, StateCommand, StateLogic, StateReply, Transaction};

@@ -43,7 +43,7 @@ pub(crate) struct Replica<B: Backend> {
     pub(crate) runtime: Option<Handle>,
     pub(crate) threads: Arc<Threads>,
     /// The first failed write or flush of a durable store. A later flush could report success for lost data.
-    pub(crate) failure: OnceLock<String>,
+    pub(crate) failure: OnceLock<blockraft_raft::Error>,
     /// Whether the member uses the list as its database.
     pub(crate) is_database: AtomicBool,
     /// The open requests for blocks, by peer.
@@ -106,7 +106,7 @@ impl<B: Backend> Replica<B> {
         self.check_failure()?;
         self.wait(call).inspect_err(|error| {
             if self.is_durable && !(may_be_refused && is_refusal(error)) {
-                self.failure.get_or_init(|| error.to_string());
+                self.failure.get_or_init(|| blockraft_raft::ErrorKind::of_causes(error).saying(error));
             }
         })
     }
@@ -135,5 +135,11 @@ pub(crate) fn paged(
 }
 
 pub(crate) fn needs_restart(error: io::Error) -> io::Error {
-    io::Error::other(format!("{error}; fix the store, and start this member again"))
+    let kind = blockraft_raft::ErrorKind::of_causes(&error);
+    let advice = if kind == blockraft_raft::ErrorKind::DataLost {
+        "check the disk, and replace this member"
+    } else {
+        "fix the store, and start this member again"
+    };
+    io::Error::other(kind.saying(format_args!("{error}; {advice}")))
 }

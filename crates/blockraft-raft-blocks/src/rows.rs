@@ -14,6 +14,7 @@
 //! | 6 | nothing | the [`Rules`](crate::list::Rules) |
 //! | 7 | the application's key | its value |
 //! | `0xe0` | a number | a part of the [`journal`] |
+//! | 8 | a block's key | its [`Holds`](crate::holds::Holds) |
 //! | from `0xf0` on | | rows that belong to one process, and are deleted at the next start |
 //!
 //! The header has version 2 while the table has held blocks, rules or entries. Otherwise it has version 1.
@@ -32,7 +33,7 @@ use blockraft_table::{Change, KeyRange, Table, WriteBatch};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::backend::with_causes;
+use crate::failure::list_failed;
 use crate::key::Key;
 use crate::rows::gaps::{Gaps, behind};
 use crate::rows::map::{Map, TEMPORARY};
@@ -116,7 +117,7 @@ pub(crate) struct Rows {
     has_uncommitted: bool,
     pub(crate) layer_rows_max: usize,
     /// The first error of the table.
-    pub(crate) failure: Arc<OnceLock<String>>,
+    pub(crate) failure: Arc<OnceLock<blockraft_raft::Error>>,
 }
 
 impl Default for Rows {
@@ -409,7 +410,7 @@ impl Rows {
 
     /// Releases the table, although a call of the store that hangs may keep these rows alive.
     pub(crate) fn close(&mut self) {
-        self.failure.get_or_init(|| "the member has stopped".to_owned());
+        self.failure.get_or_init(|| blockraft_raft::ErrorKind::Failed.saying("the member has stopped"));
         self.table = None;
     }
 
@@ -417,9 +418,8 @@ impl Rows {
         self.failure.get().map_or(Ok(()), |failure| Err(io::Error::other(failure.clone())))
     }
 
-    fn checked<T>(&self, result: Result<T, impl core::error::Error>) -> io::Result<T> {
-        let text = |error| with_causes("the block list failed", &error);
-        result.map_err(|error| io::Error::other(self.failure.get_or_init(|| text(error)).clone()))
+    fn checked<T>(&self, result: Result<T, impl core::error::Error + 'static>) -> io::Result<T> {
+        result.map_err(|error| io::Error::other(self.failure.get_or_init(|| list_failed(&error)).clone()))
     }
 
     /// Oldest first.

@@ -4,7 +4,7 @@
 //! |---|---|---|---|
 //! | full | 1 | 3 | a put for each key, or a delete in place of a lost block |
 //! | local | 2 | 4 | a count, and the keys of deleted blocks that are still in the store |
-//! | list, for another member | 5 | 7 | nothing |
+//! | list, for another member or a backup without blocks | 5 | 7 | nothing |
 //! | local, with missing blocks | 6 | 8 | the same as a local one, then a count and the keys of the missing blocks |
 //!
 //! All parts are items of [`Snapshot::of_items`].
@@ -55,7 +55,7 @@ impl<B: Backend> Replica<B> {
     pub(crate) fn snapshot(self: &Arc<Self>, lost: Option<Arc<AtomicU64>>) -> Snapshot {
         let frozen = Frozen::new(self, true);
         let replica = Arc::clone(self);
-        Snapshot::of_bytes(move |out| {
+        self.snapshot_until_closed(move |out| {
             let written = frozen.write_blocks(lost.as_deref(), out);
             drop(frozen);
             let has_task = replica.copies.read().has_task();
@@ -67,12 +67,40 @@ impl<B: Backend> Replica<B> {
     pub(crate) fn snapshot_for(self: &Arc<Self>, purpose: SnapshotPurpose) -> Option<Snapshot> {
         match purpose {
             SnapshotPurpose::Backup(lost) => Some(self.snapshot(Some(lost))),
+            SnapshotPurpose::BackupWithoutBlocks if self.is_durable => Some(self.backup_without_blocks()),
             SnapshotPurpose::CatchUp if self.is_durable => {
                 let frozen = Frozen::new(self, false);
                 Some(Snapshot::of_bytes(move |out| frozen.write_keys(Format::List, Vec::new(), out)))
             }
             _ => None,
         }
+    }
+
+    /// The list, once a copy of the store would complete it. It contains the blocks that a full store hasn't taken.
+    fn backup_without_blocks(self: &Arc<Self>) -> Snapshot {
+        let frozen = Frozen::new(self, false);
+        let copies = self.copies.read();
+        let mark = copies.held_mark();
+        let health = copies.report().health;
+        let is_complete = health.missing.is_some() && copies.list().rows.count(Set::Missing) <= health.lost;
+        Snapshot::of_bytes(move |out| {
+            if !is_complete {
+                return Err(io::Error::other(
+                    "this member is still checking or fetching blocks, which a copy of its store may lack: repeat the backup \
+                     later, or at another member",
+                ));
+            }
+            frozen.write_keys(Format::List, frozen.replica.flush_held(mark)?, out)
+        })
+    }
+
+    /// Makes the blocks that were held at `mark` durable, and returns those for which the store has no space.
+    fn flush_held(self: &Arc<Self>, mark: u64) -> io::Result<Vec<B::Block>> {
+        self.offload(move |replica| {
+            replica.store_held(mark)?;
+            let held = replica.copies.read().held_before(mark);
+            replica.flush().map(|()| held)
+        })
     }
 
     pub(crate) fn local_snapshot(self: &Arc<Self>) -> Option<Snapshot> {
@@ -84,11 +112,7 @@ impl<B: Backend> Replica<B> {
         let missing = self.keys(Set::Missing, None).collect::<io::Result<Vec<Key>>>();
         Some(Snapshot::of_bytes(move |out| {
             // The log is compacted after this snapshot, and can then no longer replace a lost write.
-            let held = frozen.replica.offload(move |replica| {
-                replica.store_held(mark)?;
-                let held = replica.copies.read().held_before(mark);
-                replica.flush().map(|()| held)
-            })?;
+            let held = frozen.replica.flush_held(mark)?;
             let missing = missing?;
             let format = if missing.is_empty() { Format::Local } else { Format::LocalWithMissing };
             frozen.write_keys(format, held, out)?;
@@ -137,6 +161,12 @@ impl<B: Backend> Frozen<B> {
             written += keys.len() as u64;
             Snapshot::of_items(keys).write_to(out)?;
         }
+        // The entries have no count, but only a failure can have cut them short.
+        self.replica.copies.read().list().rows.check()?;
+        self.check_count(written)
+    }
+
+    fn check_count(&self, written: u64) -> io::Result<()> {
         let text = || format!("the block list is damaged, with {written} of {} keys: replace this member", self.count);
         if written == self.count { Ok(()) } else { Err(io::Error::new(io::ErrorKind::InvalidData, text())) }
     }
@@ -145,6 +175,7 @@ impl<B: Backend> Frozen<B> {
         self.write_keys(Format::Full, Vec::new(), out)?;
         let replica = &self.replica;
         let mut pages = self.pages();
+        let mut written = 0;
         while let Some(keys) = pages.next().transpose()? {
             let mut unread = keys.iter();
             while let Some(key) = unread.next() {
@@ -164,9 +195,10 @@ impl<B: Backend> Frozen<B> {
                     }
                 };
                 Snapshot::of_items([command]).write_to(out)?;
+                written += 1;
             }
         }
-        Ok(())
+        self.check_count(written)
     }
 }
 

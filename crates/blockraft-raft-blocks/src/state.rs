@@ -2,6 +2,7 @@
 
 pub(crate) mod calls;
 mod command;
+mod dry_run;
 mod transaction;
 
 use core::fmt;
@@ -15,6 +16,7 @@ use serde::de::DeserializeOwned;
 
 use self::command::Content;
 pub use self::command::{StateCommand, StateReply};
+use self::dry_run::DryRun;
 pub use self::transaction::{AttachedBlock, State, Transaction};
 use crate::backend::Backend;
 use crate::cid_blocks::{CidBackend, CidBlocks, key};
@@ -83,9 +85,12 @@ pub trait StateLogic: 'static {
     ///
     /// The changes and the reply must follow from the transaction and the command alone: no clock, no randomness, no order of a
     /// hash map. There is no rollback, so check first, and refuse a wrong command with a reply. A panic would stop every member.
+    ///
+    /// While a voter's volume is nearly full, the member that receives a command first applies it to a copy of the state that it
+    /// discards. If that copy has grown, the command fails with `StorageFull`.
     fn apply(transaction: &mut Transaction<'_>, command: Self::Command, blocks: Vec<AttachedBlock>) -> Self::Reply;
 
-    /// As [`App::command_version`]: the [`VERSION`](Self::VERSION) that introduced `command`.
+    /// As [`App::command_version`]: the [`VERSION`](Self::VERSION) that `command` needs. A new variant needs none.
     fn command_version(_command: &Self::Command) -> u32 {
         1
     }
@@ -133,6 +138,17 @@ impl<L: StateLogic, S: CidStore> BlocksWithState<L, S> {
         let is_held = |holder| list.is_held(&key(cid), holder).ok();
         list.rules().holds?;
         Some(Holders { logic: is_held(Holder::Logic)?, block_node: is_held(Holder::BlockNode)? })
+    }
+
+    /// Whether `command` would enlarge the state. One that can't be tried counts as if it did.
+    fn grows(&self, command: &StateCommand<L::Command, S>, index: LogIndex) -> bool {
+        let Content::Own(own) = &command.0 else { return false };
+        let copy = postcard::to_vec(&own.command).ok().and_then(|bytes| postcard::from_bytes(&bytes).ok());
+        let Some(copy) = copy else { return true };
+        let dry_run = DryRun::over(&self.blocks);
+        let mut transaction = Transaction::over(&dry_run, index);
+        L::apply(&mut transaction, copy, Vec::new());
+        transaction.finish().is_err() || dry_run.has_grown()
     }
 
     fn execute(&self, index: LogIndex, command: StateCommand<L::Command, S>) -> io::Result<StateReply<L::Reply>> {
@@ -194,7 +210,9 @@ impl<L: StateLogic, S: CidStore> App for BlocksWithState<L, S> {
     }
 
     fn external_data(&self) -> Option<ExternalData<Self, Self::Command>> {
-        Some(self.blocks.external_data()?.wrap(Self::blocks, StateCommand::block_commands, |_, snapshot| snapshot))
+        let data =
+            self.blocks.external_data()?.wrap(Self::blocks, StateCommand::block_commands, |_, snapshot| snapshot);
+        Some(data.with_growth_check(Self::grows))
     }
 
     fn repairer(&self) -> Option<Repairer> {

@@ -67,6 +67,7 @@ pub async fn run(mut factory: impl StoreFactory) -> Result<(), Violation> {
     rules::labels(factory)
         .await
         .map_err(name("a store keeps its last label, also without a flush, or never has one"))?;
+    rules::any_block(factory).await.map_err(name("`has_any` is right, or `None`"))?;
     rules::full_error(factory).await.map_err(name("a full store reports `StorageFull` or `QuotaExceeded`"))?;
     rules::full_recovery(factory).await.map_err(name("a full store reads, flushes, deletes, and then accepts puts"))
 }

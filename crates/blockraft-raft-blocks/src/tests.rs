@@ -1,6 +1,8 @@
 //! Tests of the state machines, alone and in groups. All but those on directories run in virtual time.
 
+mod adopted_cids;
 mod adoptions;
+mod backups;
 mod blockstores;
 mod broken_stores;
 mod calls;
@@ -13,9 +15,11 @@ mod faults;
 mod flushes;
 mod formats;
 mod full_stores;
+mod full_volumes;
 mod group;
 mod hanging_stores;
 mod holders;
+mod holds;
 #[cfg(seeded_bugs)]
 mod injected_bugs;
 mod large_blocks;
@@ -29,7 +33,12 @@ mod read_errors;
 mod removals;
 mod repairs;
 mod restarts;
+mod retries;
 mod returning_volumes;
+mod scans;
 mod state;
+mod statuses;
+mod stopped_reads;
 mod store;
+mod used_stores;
 mod wrappers;

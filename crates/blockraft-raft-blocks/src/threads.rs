@@ -177,7 +177,7 @@ impl<B: Backend> Replica<B> {
         if !self.threads.is_given_up.swap(true, Ordering::Relaxed) {
             warn!("block_store_hangs");
         }
-        self.failure.get_or_init(|| GIVEN_UP.to_owned());
+        self.failure.get_or_init(|| blockraft_raft::ErrorKind::Failed.saying(GIVEN_UP));
         self.copies.write().rows_mut().close();
     }
 }

@@ -110,6 +110,7 @@ impl<B: Backend> Replica<B> {
     }
 
     pub(crate) fn delete_untracked(&self, keys: impl Iterator<Item = Key>) -> io::Result<()> {
+        self.identify_if_undecided()?;
         // The keys may come from a listing that holds a lock of the store.
         for part in Vec::from_iter(keys).chunks(PAGE_KEYS) {
             let _writing = self.writes.lock();

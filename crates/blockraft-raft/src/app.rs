@@ -20,7 +20,8 @@ pub trait App: Send + Sync + 'static {
     /// A change of the state.
     ///
     /// The log stores commands in postcard's encoding, which has no names of fields or variants. Later versions of the
-    /// program may only append variants, and should declare them in [`command_version`](Self::command_version).
+    /// program may only append variants, at any depth. A command with a variant that another member lacks is refused with
+    /// [`ErrorKind::Unsupported`](crate::ErrorKind::Unsupported).
     ///
     /// A member records the structure of this type, and [`start`](crate::Builder::start) refuses a program in which a
     /// variant or field has moved, a field was added or removed, or a value has another encoding. Renaming is allowed.
@@ -147,15 +148,16 @@ pub trait App: Send + Sync + 'static {
         None
     }
 
-    /// The version of this program's commands. Raise it in each release that adds a command.
+    /// The version of this program. Once all members have run it at the same time, an older program can't be a member.
     fn app_version(&self) -> u32 {
         0
     }
 
-    /// The [`app_version`](Self::app_version) that introduced `command`.
+    /// The [`app_version`](Self::app_version) that `command` needs. It is refused with
+    /// [`ErrorKind::Unsupported`](crate::ErrorKind::Unsupported) until every member runs at least that version.
     ///
-    /// The command is refused with [`ErrorKind::Unsupported`](crate::ErrorKind::Unsupported) until every member runs at
-    /// least that version, so a rolling upgrade never sends a member a command that it can't read.
+    /// Members detect a new variant by themselves. Declare a version for what the type doesn't show, such as a new meaning of
+    /// a value or a new command inside a string, and to rule out a rollback once the command may be in the log.
     ///
     /// ```rust
     /// use blockraft_raft::{App, Snapshot, SnapshotReader};

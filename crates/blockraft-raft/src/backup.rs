@@ -4,8 +4,8 @@
 //! the length of that description. Format 2 has no description, and format 1 no group version either. Format 4 is format 3 for a
 //! backup without the blocks.
 //!
-//! A restore keeps the index, the version and the body, replaces the other metadata, and takes effect when
-//! `identity` records the new group. Until then, a start deletes `restoring` and `group-version`.
+//! A restore keeps the index and the body, replaces the other metadata, and takes effect when
+//! `identity` records the new group. Until then, a start deletes `restoring`.
 
 use core::sync::atomic::{AtomicU64, Ordering};
 use std::fs::{self, File};
@@ -338,16 +338,12 @@ pub(crate) fn adopt(
 
 fn rewrite(source: Arc<dyn Files>, files: &Arc<dyn Files>, genesis: Membership) -> io::Result<()> {
     let (mut header, described) = (Applied::new(genesis), description(source.as_ref())?);
-    let (position, version, _) = open(source.as_ref())?;
+    let (position, ..) = open(source.as_ref())?;
     (header.position, header.is_installed) = (position, true);
     let body = Snapshot::of_bytes(move |out| io::copy(&mut open(source.as_ref())?.2, out).map(drop));
     checked_file::write(files.as_ref(), RESTORING, &header, body)?;
     if let Some(((_, items), _)) = described {
         items::record(files.as_ref(), items.of_file(files.as_ref(), RESTORING)?)?;
-    }
-    // After `RESTORING`, which tells a start without a group to remove the version too.
-    if version != 0 {
-        versions::store(files.as_ref(), version)?;
     }
     files.remove(RECEIVED)
 }

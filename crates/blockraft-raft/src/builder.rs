@@ -28,7 +28,7 @@ use crate::policy::{LatePolicy, Policy};
 use crate::schema::{Schema, TypeCheck};
 use crate::shared::{Shared, StopNotice};
 use crate::storage::directory::Directory;
-use crate::storage::identity::Identity;
+use crate::storage::identity::{Identity, PROTOCOL};
 use crate::storage::memory::MemoryStorage;
 use crate::tasks::Tasks;
 
@@ -40,6 +40,7 @@ pub struct Builder<A> {
     members: String,
     config: RaftConfig,
     priority: i32,
+    protocol: u32,
     origin: Origin,
     type_check: TypeCheck,
     accepted_changes: Vec<String>,
@@ -67,6 +68,7 @@ impl<A: App> RaftNode<A> {
             members,
             config,
             priority: 0,
+            protocol: PROTOCOL.into(),
             origin,
             type_check: TypeCheck::On,
             accepted_changes: Vec::new(),
@@ -82,29 +84,32 @@ impl<A: App> Builder<A> {
     /// Members on empty storages bootstrap a group once all of them are up and list the same ids. If a listed member has a
     /// group already, this member waits for [`RaftNode::add_member`]. Afterwards the list only gives addresses.
     ///
-    /// **Keep the list current.** A member that lists only itself can't tell a new directory from a wiped one: see
-    /// [`bootstrap`](Self::bootstrap).
+    /// Members that have lost their directories look like new ones, so pass [`bootstrap_if(false)`](Self::bootstrap_if) after
+    /// the first start.
     #[doc(alias = "peers")]
     pub fn members(mut self, list: impl AsRef<str>) -> Self {
         self.members.extend([list.as_ref(), ","]);
         self
     }
 
-    /// Lets this member create a group alone, if its storage is empty and it lists only itself.
+    /// Lets this member create a group on an empty storage: alone if it lists only itself, and otherwise with all listed members.
     ///
-    /// A member that has a group restarts as usual, and members with a longer list bootstrap only together. Without this
-    /// option, a single node on disk bootstraps too, but logs a warning.
+    /// A member that has a group restarts as usual. Without this option, members bootstrap too, but a single node on disk
+    /// logs a warning, and refuses a block store that isn't empty. No member bootstraps beside a block store that has a group's
+    /// [label](Self::take_over_store), or after a failed [restore](Self::bootstrap_from).
     ///
-    /// An empty directory may be a wiped one, so a member on disk first waits five seconds for former peers to object.
-    /// If they are all down, it creates a second group. To rule that out, list all members once the group has grown, or
-    /// use [`bootstrap_if`](Self::bootstrap_if).
+    /// An empty directory may be a wiped one, so a single node on disk first waits five seconds for former peers to object.
+    /// If they are all down, it creates a second group. To rule that out, use [`bootstrap_if`](Self::bootstrap_if).
     #[doc(alias = "initialize", alias = "BootstrapCluster")]
     pub const fn bootstrap(self) -> Self {
         self.bootstrap_if(true)
     }
 
-    /// As [`bootstrap`](Self::bootstrap), for a command-line flag. With `false`, a member that lists only itself
-    /// refuses to start on an empty storage, unless it [has a backup](Self::bootstrap_from).
+    /// As [`bootstrap`](Self::bootstrap), for a command-line flag. With `false`, no group is bootstrapped with this member,
+    /// unless it [has a backup](Self::bootstrap_from).
+    ///
+    /// On an empty storage, it still joins a group that exists. If no listed member has a group, it stops with
+    /// [`ErrorKind::Invalid`].
     pub const fn bootstrap_if(mut self, is_allowed: bool) -> Self {
         self.origin.bootstraps = Some(is_allowed);
         self
@@ -120,6 +125,19 @@ impl<A: App> Builder<A> {
     #[doc(alias = "restore", alias = "import_snapshot")]
     pub fn bootstrap_from(mut self, backup: impl Into<PathBuf>) -> Self {
         self.origin.backup = Some(backup.into());
+        self
+    }
+
+    /// Lets a member on an empty storage claim a block store that has the label of another group. **That group then refuses
+    /// the store.** Its blocks stay, until you adopt them or give them up.
+    ///
+    /// Use this option to restore a backup over the old store, or to start a new group on a copy of a store. A copy of a
+    /// store of the member's own group doesn't need it.
+    ///
+    /// The option is harmless if it stays in a program. A member that has a group takes over no other store, and a store
+    /// whose member last started with this option isn't taken over again.
+    pub const fn take_over_store(mut self) -> Self {
+        self.origin.takes_over_store = true;
         self
     }
 
@@ -172,7 +190,8 @@ impl<A: App> Builder<A> {
     ///
     /// Use this option if a `Deserialize` implementation must not run without real data, for example because it panics when
     /// the deserializer returns an error. The member forgets its recorded types, and its peers can't compare theirs with them.
-    /// Commands and snapshot items are still decoded on trial before they are stored.
+    /// Commands and snapshot items are still decoded on trial before they are stored. Only [`App::command_version`] then
+    /// keeps a new command from older members.
     pub const fn without_type_check(mut self) -> Self {
         self.type_check = TypeCheck::Off;
         self
@@ -223,13 +242,21 @@ impl<A: App> Builder<A> {
         self
     }
 
+    /// For tests of mixed groups: like release 0.7.0, this member neither announces a protocol version nor reads one.
+    #[doc(hidden)]
+    pub const fn with_protocol_1(mut self) -> Self {
+        self.protocol = 1;
+        self
+    }
+
     /// Loads the stored state, and starts the member as a task of the current runtime.
     ///
     /// A member on an empty storage finds its group afterwards, and requests wait meanwhile. A single node on disk
     /// creates its group before the return, which takes five seconds. Watch [`RaftNode::stopped`] for later failures.
     ///
     /// # Errors
-    /// [`ErrorKind::Invalid`], [`ErrorKind::Failed`], [`ErrorKind::DataLost`] or [`ErrorKind::Removed`];
+    /// [`ErrorKind::Invalid`], [`ErrorKind::Failed`], [`ErrorKind::StorageFull`], [`ErrorKind::DataLost`] or
+    /// [`ErrorKind::Removed`];
     /// [`ErrorKind::Unsupported`] if the program is older than the [group version](RaftNode::group_version), or if
     /// its command or reply [type has changed](Self::accept_type_change).
     ///
@@ -242,8 +269,19 @@ impl<A: App> Builder<A> {
     /// For simulations: `chance` is the only randomness, and dropping the future that `spawn` gets is a crash.
     #[doc(hidden)]
     pub async fn start_with(self, mut chance: StdRng, spawn: impl FnOnce(Boxed<()>)) -> Result<RaftNode<A>, Error> {
-        let Self { id, app, members, config, priority, mut origin, type_check, accepted_changes, storage, transport } =
-            self;
+        let Self {
+            protocol,
+            id,
+            app,
+            members,
+            config,
+            priority,
+            mut origin,
+            type_check,
+            accepted_changes,
+            storage,
+            transport,
+        } = self;
         let missing = |advice: &str| ErrorKind::Invalid.saying(advice);
         let storage = storage.ok_or_else(|| missing("choose a storage with `on_disk` or `in_memory`"))?;
         let open_transport = transport.ok_or_else(|| missing("choose a transport with `transport`"))?;
@@ -275,7 +313,8 @@ impl<A: App> Builder<A> {
         let (mut notice, files) = (StopNotice { shared: Arc::clone(&shared), reason }, Arc::clone(&opened.files));
         spawn(Box::pin(async move {
             let run = |tasks| {
-                Member { own, listed, config, priority, shared, files, transport, known, policy, tasks }.run(opened)
+                Member { protocol, own, listed, config, priority, shared, files, transport, known, policy, tasks }
+                    .run(opened)
             };
             notice.reason = Tasks::run(run).await;
             let _dropped = directory_is_free.await;

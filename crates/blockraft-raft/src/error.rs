@@ -57,6 +57,13 @@ pub enum ErrorKind {
 }
 
 impl Error {
+    /// For `blockraft-raft-blocks`, whose reads can outlast their member.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn stopped() -> Self {
+        ErrorKind::Stopped.saying("this member has stopped")
+    }
+
     /// The kind.
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {

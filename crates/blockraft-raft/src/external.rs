@@ -7,6 +7,7 @@ mod admission;
 pub(crate) mod attachment;
 pub(crate) mod command;
 pub(crate) mod data;
+mod growth;
 pub(crate) mod lookup;
 pub(crate) mod peers;
 pub(crate) mod report;

@@ -27,6 +27,8 @@ pub(crate) struct Formation<'a> {
     pub(crate) version: Version,
     pub(crate) schema: &'a Schema,
     pub(crate) listed: &'a BTreeMap<NodeId, PeerAddress>,
+    /// Why this member takes part in no bootstrap.
+    pub(crate) veto: Option<&'a str>,
     pub(crate) transport: &'a dyn Transport,
 }
 
@@ -48,6 +50,7 @@ impl Formation<'_> {
             if Instant::now() < earliest {
                 continue;
             }
+            self.check_veto(&round)?;
             let found = round.iter().filter_map(|(node, answer)| Some((*node, self.found(answer)?))).collect();
             let obstacles = match founding.decide(&found) {
                 Verdict::Found(voters) => {
@@ -112,7 +115,8 @@ impl Formation<'_> {
             let announced = announced.flatten().filter(|_| self.version.announces());
             match message {
                 Some(Message::Inquiry { round }) => {
-                    let answer = Answer::Empty { listed: self.listed.keys().copied().collect() };
+                    let answer =
+                        Answer::Empty { listed: self.listed.keys().copied().filter(|_| self.veto.is_none()).collect() };
                     let announcement = Announcement { commands: self.schema.command_shapes(), ..self.announcement() };
                     Message::Answer { round, answer }.send_with(&announcement, from.node, self.transport);
                 }
@@ -145,6 +149,21 @@ impl Formation<'_> {
         Announcement::new(self.version, Version::FIRST)
     }
 
+    /// A member with a veto stops once it finds that there is no group to join, which is before it could bootstrap one.
+    fn check_veto(&self, round: &Round) -> Result<(), Error> {
+        let Some(veto) = self.veto else { return Ok(()) };
+        let is_empty = |node| match round.get(node) {
+            Some((_, Answer::Empty { listed }, ..)) => listed.is_empty() || listed.iter().eq(self.listed.keys()),
+            _ => *node == self.own.node,
+        };
+        if self.listed.keys().all(is_empty) {
+            return Err(
+                ErrorKind::Invalid.saying(format_args!("no listed member has a group, and at this one, {veto}"))
+            );
+        }
+        Ok(())
+    }
+
     fn found(&self, (incarnation, answer, _): &(Incarnation, Answer, Option<Announcement>)) -> Option<Found> {
         match answer {
             Answer::Empty { listed } => listed.iter().eq(self.listed.keys()).then_some(Found::Empty(*incarnation)),
@@ -158,6 +177,9 @@ impl Formation<'_> {
             None => (*node != self.own.node).then(|| {
                 format!("member {node} at {address} doesn't answer{}", cause_in_parentheses(self.transport, *node))
             }),
+            Some((_, Answer::Empty { listed }, ..)) if listed.is_empty() => {
+                Some(format!("member {node} may not bootstrap"))
+            }
             Some(answer) => self.found(answer).is_none().then(|| format!("member {node} lists other ids")),
         };
         self.listed.iter().filter_map(obstacle).collect::<Vec<_>>().join("; ")

@@ -2,7 +2,7 @@
 
 use core::sync::atomic::AtomicU64;
 use core::time::Duration;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ use crate::error::Error;
 use crate::external::report::{BlockHealth, StoreCondition};
 use crate::message::{BlockStatus, Failure, Status};
 use crate::storage::files::Files;
-use crate::versions::Versions;
+use crate::versions::{Version, Versions};
 
 /// Another member, as this member sees it. See [`RaftNode::peers`](crate::RaftNode::peers).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -48,6 +48,11 @@ pub struct PeerHealth {
     /// What the peer has reported about its block store; `None` for other applications.
     #[serde(default)]
     pub blocks: Option<BlockHealth>,
+    /// Why the leader can't read the log entry that the peer needs next. Only the leader knows it.
+    ///
+    /// The leader then hands over, or sends a snapshot.
+    #[serde(default)]
+    pub log_error: Option<String>,
 }
 
 impl PeerHealth {
@@ -77,7 +82,9 @@ pub(crate) struct Table {
     /// The newest regular block report of each member, with the process that sent it.
     pub(crate) blocks: BTreeMap<NodeId, (Peer, BlockHealth)>,
     pub(crate) store_conditions: BTreeMap<NodeId, (Peer, StoreCondition)>,
-    /// The same for answers to questions, with their tokens.
+    /// The members whose last report of a full store was about the volume of their state.
+    pub(crate) full_volumes: BTreeSet<NodeId>,
+    /// The block reports that are answers to questions, with their tokens.
     pub(crate) block_answers: BTreeMap<NodeId, (Peer, u64, BlockStatus)>,
     /// The last question of each member.
     pub(crate) block_askers: BTreeMap<NodeId, (Peer, u64)>,
@@ -92,15 +99,16 @@ pub(crate) struct Contact {
 pub(crate) struct Report {
     pub(crate) process: Peer,
     pub(crate) status: Status,
+    pub(crate) protocol: u32,
     /// The commit index on arrival. Against a later one, every peer of a busy group would seem to lag.
     pub(crate) committed: LogIndex,
 }
 
 impl Health {
-    /// Fails if the stored group version is above `app_version`.
-    pub(crate) async fn open(app_version: u32, files: &Arc<dyn Files>) -> Result<Self, Error> {
+    /// Fails if a stored version of the group is above `own`.
+    pub(crate) async fn open(own: Version, files: &Arc<dyn Files>) -> Result<Self, Error> {
         let (news, table, block_questions) = Default::default();
-        Ok(Self { versions: Versions::open(app_version, files).await?, news, table, block_questions })
+        Ok(Self { versions: Versions::open(own, files).await?, news, table, block_questions })
     }
 
     pub(crate) fn heard(&self, from: NodeId) {

@@ -90,6 +90,7 @@ impl<A: App> Inbox<A> {
             Message::Types(types) => self.schema.take_member_types(from, types),
             Message::Backlog(report) => self.writes.take_report(from.node, report),
             Message::Store(condition) => self.running.take_store_condition(from, condition),
+            Message::Volume { is_full } => self.running.take_volume_report(from.node, is_full),
             Message::AskBlocks { token } => self.running.answer_block_question(from, token),
             Message::Blocks { status, answers } => self.running.take_block_status(from, status, answers),
             Message::HandOver { to, .. } if self.running.driver.is_unfit_to_lead(to) => {}

@@ -69,6 +69,7 @@
 mod addresses;
 mod admin;
 mod admission;
+mod announcement;
 mod app;
 mod applied;
 mod backup;
@@ -94,6 +95,7 @@ mod machine;
 #[cfg(any(doc, doctest))]
 pub mod manual;
 mod member;
+mod member_commands;
 mod member_list;
 mod message;
 mod monitor;
@@ -102,6 +104,7 @@ mod observer;
 mod observing;
 mod opened;
 mod outbox;
+mod partial_effect;
 mod policy;
 mod proposer;
 mod recovery;
@@ -133,16 +136,18 @@ pub use batch::{COMMAND_BYTES_MAX, command_too_large};
 pub use builder::Builder;
 pub use comparison::{Agreement, Comparison};
 pub use error::{Error, ErrorKind};
-pub use external::attachment::{Attachment, StoreRecord};
+pub use external::attachment::{Attachment, NewMember, StoreRecord};
 pub use external::command::{EncodedCommand, OriginalCommand};
 pub use external::data::ExternalData;
+#[doc(hidden)]
+pub use external::lookup::store_of;
 pub use external::peers::Peers;
 pub use external::report::{BlockHealth, StoreReport};
 pub use external::store::{ExternalCommands, ExternalStore, Repairer, SnapshotPurpose, StoreFuture};
 pub use health::PeerHealth;
 pub use leadership::Leadership;
 pub use node::RaftNode;
-pub use observer::{Measurement, MemberStatus, RequestKind, RequestOutcome};
+pub use observer::{Measurement, MemberStatus, RequestKind, RequestOutcome, StoreStatus};
 pub use requests::deduplicated::Deduplicated;
 pub use requests::request::{Request, RequestError};
 #[doc(hidden)]
@@ -150,6 +155,8 @@ pub use schema::types::StoredType;
 pub use snapshot::{Snapshot, SnapshotReader};
 #[doc(hidden)]
 pub use storage::delays::Work;
+#[doc(hidden)]
+pub use storage::inspection::has_never_joined;
 pub use storage::memory::MemoryStorage;
 #[doc(hidden)]
 pub use tasks::Tasks;

@@ -29,6 +29,7 @@ use crate::snapshot::{SnapshotReader, decode};
 use crate::state::Replica;
 use crate::storage::checked_file;
 use crate::storage::files::{Files, RECEIVED, REPLACED, SNAPSHOT, if_found};
+use crate::storage::identity::Identity;
 use crate::writes::Writes;
 
 pub(crate) struct Machine<A: App> {
@@ -151,6 +152,8 @@ impl<A: App> Machine<A> {
                 if horizon.is_some() && !self.has_entered_protocol_2.load(Ordering::Relaxed) {
                     self.has_entered_protocol_2.store(true, Ordering::Relaxed);
                     first_of_protocol_2 = Some((commands.len(), index));
+                    // This entry may arrive before any status, and release 0.7.0 must not open the resulting state.
+                    let _repeated_after_a_status = Identity::raise_protocol(self.flusher.files.as_ref(), 2);
                 }
                 let (before, is_own) = (commands.len(), batch.node == self.writes.own.node);
                 for bytes in encoded {

@@ -9,10 +9,23 @@ include!(concat!(env!("OUT_DIR"), "/manual.rs"));
 /// [The guide](crate::manual::state_machine#deduplicate-client-retries) introduces request ids. They are part of the replicated
 /// state, so they survive restarts, snapshots and backups.
 ///
+/// # How long ids are remembered
+///
+/// The group remembers an id for a minute, or for six request timeouts if that is longer, and beyond that while it is among the last
+/// 100,000. Members measure that time on their monotonic clocks, so a restart or a wrong date never shortens it. If their
+/// request timeouts differ, the shortest counts.
+///
+/// An id with a short reply takes about 250 bytes of memory on each member. A group keeps up to 3 million ids, which is enough for
+/// 50,000 requests per second. Beyond that, it refuses new ids with `Overloaded`.
+///
+/// The age of an id comes from the log entry of its `Request`. So an `App` that wraps `Deduplicated` must have the `Request` in its own
+/// command, and pass it on. For requests that it builds within `apply`, and while a member runs release 0.7.0, only the last 100,000
+/// ids are remembered.
+///
 /// # Detect retries that come too late
 ///
-/// The group remembers the last 100,000 ids, which is 100 seconds at 1,000 requests per second. **With `Request::new`, a forgotten
-/// id is executed again.** To get an error instead, add a *mark*, which counts the ids that the group has executed:
+/// A forgotten id looks like a new one. If clients may retry after more than a minute, add a *mark*, which counts the ids that the
+/// group has executed:
 ///
 /// 1. Give clients a recent `request_mark()`, for example in a header of every response. `read_stale` on any member is enough.
 /// 2. The client sends its latest mark with a new id, and **the same mark with every retry**.
@@ -37,6 +50,7 @@ include!(concat!(env!("OUT_DIR"), "/manual.rs"));
 /// | `Conflict` | The id was used for a different command. | 422 |
 /// | `Expired` | The mark is too old to tell whether an earlier attempt took effect. | 410 |
 /// | `ReplyDropped` | An earlier attempt took effect, but its reply is gone. | 410 |
+/// | `Overloaded` | The group has too many recent ids. Repeat the request later. | 503 |
 ///
 /// A reply is dropped if it exceeds 1 MiB or postcard can't decode it. The oldest replies are dropped when all together exceed
 /// 32 MiB, but their ids are kept. The limits aren't configurable, because members with different limits would diverge.
@@ -53,7 +67,7 @@ include!(concat!(env!("OUT_DIR"), "/manual.rs"));
 /// | `store(key, None)` | `DELETE FROM requests WHERE key = ?` |
 ///
 /// `store` must write in the transaction that the next `commit` ends, and begin one if none is open. Each id is written once,
-/// rewritten if its reply is dropped, and deleted once. Lookups are served from memory. Leave the table out of your `snapshot` and
+/// rarely rewritten, and deleted once. Lookups are served from memory. Leave the table out of your `snapshot` and
 /// `restore`, since the wrapper handles it. A member whose table has missing or extra rows refuses to start.
 ///
 /// # Add request ids to an existing group

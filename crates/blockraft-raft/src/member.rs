@@ -41,6 +41,7 @@ use crate::inbox::Inbox;
 use crate::lag::LagRule;
 use crate::log_limit::LogLimit;
 use crate::machine::Machine;
+use crate::member_commands::keep_member_types;
 use crate::monitor::monitor;
 use crate::observing::report_statuses;
 use crate::opened::{Joined, Opened};
@@ -56,6 +57,7 @@ use crate::storage::identity::GROUP;
 use crate::tasks::Tasks;
 use crate::transfer::gate::{Gate, Transfers};
 use crate::transfer::import::Import;
+use crate::versions::Version;
 use crate::{bulk_lane, committed};
 
 pub(crate) struct Member<A: App> {
@@ -63,6 +65,7 @@ pub(crate) struct Member<A: App> {
     pub(crate) listed: BTreeMap<NodeId, PeerAddress>,
     pub(crate) config: DriverConfig,
     pub(crate) priority: i32,
+    pub(crate) protocol: u32,
     pub(crate) shared: Arc<Shared<A>>,
     pub(crate) files: Arc<dyn Files>,
     pub(crate) transport: Arc<Guarded>,
@@ -94,15 +97,15 @@ impl<A: App> Member<A> {
     }
 
     async fn join_and_take_part(&self, opened: Opened<A>) -> Result<Error, Error> {
-        let genesis = match opened.identity.genesis.clone() {
-            Some(genesis) => genesis,
-            None => self.find_group(opened.app.app_version()).await?,
+        let (genesis, version) = match opened.identity.genesis.clone() {
+            Some(genesis) => (genesis, Version::FIRST),
+            None => self.find_group(opened.bootstrap_veto.as_deref(), opened.app.app_version()).await?,
         };
         let (first, observer, fenced_by) = (genesis.clone(), Arc::clone(&self.shared.observer), opened.fenced_by);
         let store = opened.store.clone();
         let undone = opened.undone.clone();
         let Joined { replica, log, log_state, in_force, marks } =
-            self.blocking(move || opened.join(first, observer)).await??;
+            self.blocking(move || opened.join(first, version, observer)).await??;
         if self.listed.len() == 1 && 1 < in_force.members().count() {
             warn!(node = self.own.node.0, "list_names_no_other_member");
         }
@@ -126,12 +129,13 @@ impl<A: App> Member<A> {
         reason
     }
 
-    async fn find_group(&self, app_version: u32) -> Result<Membership, Error> {
+    async fn find_group(&self, veto: Option<&str>, app_version: u32) -> Result<(Membership, Version), Error> {
         let formation = Formation {
             own: self.own,
             listed: &self.listed,
+            veto,
             transport: self.transport.as_ref(),
-            app_version,
+            version: Version { app: app_version, protocol: self.protocol },
             schema: &self.shared.schema,
         };
         // A lone member may have lost its directory after its group grew. Its former peers get the time to say so.
@@ -154,7 +158,8 @@ impl<A: App> Member<A> {
         guard: Arc<RollbackGuard>,
         genesis: Membership,
     ) -> Result<Error, Error> {
-        let health = Health::open(replica.app.app_version(), &self.files).await?;
+        let health =
+            Health::open(Version { app: replica.app.app_version(), protocol: self.protocol }, &self.files).await?;
         let election = self.config.tick * self.config.replica.core.options().election_ticks_max;
         let asked = tokio::select! {
             biased;
@@ -325,6 +330,7 @@ impl<A: App> Member<A> {
         running.driver.set_leader_priority(self.priority);
         tasks.spawn(report_condition_with(running.requests.clone(), move || declines_leadership(&candidate, &writes)));
         tasks.spawn(Arc::clone(&running.transfers.log_limit).maintain(files(), running.driver.watch_status()));
+        tasks.spawn(keep_member_types(Arc::clone(running), Arc::clone(&self.shared.schema), files()));
         tasks.spawn(monitor(Arc::clone(running), Arc::clone(&self.shared)));
         tasks.spawn(report_statuses(Arc::clone(running), Arc::clone(&self.shared)));
         tasks.spawn(bulk_lane::dispatch(self.transport(), chunk_sender, Arc::clone(&repairs)));

@@ -90,6 +90,10 @@ pub(crate) enum Message {
     Backlog(BacklogReport),
     /// Precedes each `Blocks`.
     Store(StoreCondition),
+    /// Precedes each `Blocks` of a full store, and says whether the volume of the sender's state is the cause.
+    Volume {
+        is_full: bool,
+    },
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -101,7 +105,7 @@ pub(crate) struct BlockStatus {
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Answer {
-    /// The sender has no group either.
+    /// The sender has no group either. It lists nobody if it takes part in no bootstrap.
     Empty { listed: Vec<NodeId> },
     /// The asker is a member of the group with this encoded first configuration.
     Member { genesis: Vec<u8> },

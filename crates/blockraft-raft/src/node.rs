@@ -1,6 +1,7 @@
 //! The handle of a member.
 
 use core::fmt;
+use core::time::Duration;
 use std::io;
 use std::sync::Arc;
 
@@ -63,9 +64,20 @@ impl<A: App> RaftNode<A> {
         &self,
         commands: impl IntoIterator<Item = A::Command>,
     ) -> impl Future<Output = Result<Vec<A::Reply>, Error>> + Send {
+        self.append_entries_with_extra_wait(commands, Duration::ZERO)
+    }
+
+    /// As [`append_entries`](Self::append_entries), but ends as [`ErrorKind::Unknown`] only `extra_wait` after the request timeout.
+    /// The member keeps sending the commands meanwhile, and they still take effect at most once.
+    #[doc(hidden)]
+    pub fn append_entries_with_extra_wait(
+        &self,
+        commands: impl IntoIterator<Item = A::Command>,
+        extra_wait: Duration,
+    ) -> impl Future<Output = Result<Vec<A::Reply>, Error>> + Send {
         let mut commands = commands.into_iter();
         let call = commands.next().map(|first| encode_call(self.shared().external.as_ref(), &first, commands));
-        self.write_all(call)
+        self.write_all(call.map(|call| call.map(|(call, needs)| (Call { extra_wait, ..call }, needs))))
     }
 
     /// Reads a state with all commands that any member answered before this call: the read is linearizable.
@@ -297,6 +309,20 @@ impl<A: App> RaftNode<A> {
         if 0 < version {
             // Boxed, to keep the future of every other command small.
             Box::pin(self.in_time(async { shared.running().await?.require_version(version).await })).await?;
+        }
+        if shared.external.is_some() {
+            let running = match self.if_running() {
+                Some(running) => running,
+                None => Box::pin(self.in_time(shared.running())).await?,
+            };
+            if let Some(full) = running.member_with_full_volume() {
+                Box::pin(self.in_time(running.refuse_growth(&call, full))).await?;
+            }
+        }
+        if !shared.schema.members.accepts_all() {
+            let commands: Vec<_> = call.commands().collect();
+            let check = async { shared.running().await?.require_commands(&shared.schema.members, &commands).await };
+            Box::pin(self.in_time(check)).await?;
         }
         if adds_blocks {
             let running = match self.if_running() {

@@ -27,6 +27,7 @@ use crate::state::Replica;
 use crate::storage::checked_file::unreadable;
 use crate::storage::files::{FENCED, FROM_BACKUP, Files, RESTORING, SNAPSHOT, UNDONE, WITNESS, if_found};
 use crate::storage::identity::{GROUP, Identity};
+use crate::versions::Version;
 use crate::{backup, recovery, versions};
 
 /// How a member may come to have a group of its own.
@@ -170,7 +171,7 @@ impl<A: App> Opened<A> {
             files.replace(FROM_BACKUP, &[]).map_err(self.unwritable())?;
         }
         if was_interrupted {
-            versions::remove(files).and_then(|()| files.remove(RESTORING)).map_err(self.unwritable())?;
+            files.remove(RESTORING).map_err(self.unwritable())?;
         }
         if origin.lost.is_some() {
             return Err(recovery::refused(format_args!("{files} has no group; use the survivor's storage")));
@@ -257,8 +258,13 @@ impl<A: App> Opened<A> {
         Ok(())
     }
 
-    /// Records the group if it is new, and starts the log.
-    pub(crate) fn join(mut self, genesis: Membership, observer: Arc<Observer>) -> Result<Joined<A>, Error> {
+    /// Records the group and its `version` if the group is new, and starts the log.
+    pub(crate) fn join(
+        mut self,
+        genesis: Membership,
+        version: Version,
+        observer: Arc<Observer>,
+    ) -> Result<Joined<A>, Error> {
         let is_new = self.identity.genesis.is_none();
         if is_new {
             self.check_store_for(&genesis)?;
@@ -275,7 +281,10 @@ impl<A: App> Opened<A> {
             if self.store.is_some() {
                 mark_new(self.files.as_ref()).map_err(self.unwritable())?;
             }
-            self.identity.join(genesis.clone(), self.files.as_ref(), self.log.as_mut()).map_err(self.unwritable())?;
+            versions::store(self.files.as_ref(), version.app).map_err(self.unwritable())?;
+            self.identity
+                .join(genesis.clone(), version.protocol, self.files.as_ref(), self.log.as_mut())
+                .map_err(self.unwritable())?;
         }
         if has_imported_backup {
             self.load()?;
@@ -304,7 +313,7 @@ impl<A: App> Opened<A> {
         Ok(if_found(self.files.length(name)).map_err(|error| unreadable(self.files.as_ref(), error))?.is_some())
     }
 
-    fn unwritable<E: core::error::Error>(&self) -> impl FnOnce(E) -> Error {
+    fn unwritable<E: core::error::Error + 'static>(&self) -> impl FnOnce(E) -> Error {
         failed(format!("writing to {}", self.files))
     }
 }

@@ -70,6 +70,7 @@ impl<A: App> Running<A> {
     pub(crate) fn peers(&self) -> Vec<PeerHealth> {
         let (membership, links) = (self.membership(), self.transport.peers());
         let (progress, committed) = (self.driver.status().core.progress, self.committed());
+        let stranded = self.driver.status().stranded;
         let describe = |id: NodeId| {
             let snapshot_error = self.transfer_failures(id).first().map(|(at, failure)| failure.describe(*at));
             let link = links.iter().find(|link| link.node == id);
@@ -97,6 +98,7 @@ impl<A: App> Running<A> {
                 match_index: progress.get(&id).map(|progress| progress.match_index),
                 app_version: report.map(|report| report.status.app_version),
                 snapshot_error,
+                log_error: stranded.get(&id).cloned(),
                 blocks: blocks.map(|(_, health)| *health),
             }
         };

@@ -14,7 +14,7 @@ use tokio::sync::{broadcast, mpsc, oneshot, watch};
 use tokio::time::{sleep, timeout};
 
 use crate::app::App;
-use crate::error::{Error, ErrorKind, cause_in_parentheses, failed, unavailable};
+use crate::error::{Error, ErrorKind, cause_in_parentheses, unavailable};
 use crate::external::store::ExternalStore;
 use crate::flusher::Flusher;
 use crate::health::Health;
@@ -23,6 +23,7 @@ use crate::message::Failure;
 use crate::outbox::SparingOutbox;
 use crate::state::State;
 use crate::transfer::gate::{Gate, Transfers};
+use crate::versions::Version;
 
 pub(crate) struct Running<A: App> {
     pub(crate) driver: DriverHandle<Machine<A>, Gate>,
@@ -33,8 +34,8 @@ pub(crate) struct Running<A: App> {
     pub(crate) state: Arc<State<A>>,
     pub(crate) transfers: Arc<Transfers>,
     pub(crate) read_indexes: mpsc::Sender<ReadIndexAsker>,
-    /// The senders of inquiries, which have no group yet, with an application version that they have at least.
-    pub(crate) newcomers: broadcast::Sender<(Peer, u32)>,
+    /// The senders of inquiries, which have no group yet, with versions that they have at least.
+    pub(crate) newcomers: broadcast::Sender<(Peer, Version)>,
     pub(crate) machine: MachineHandle<A>,
     pub(crate) health: Health,
     pub(crate) request_timeout: Duration,
@@ -91,7 +92,9 @@ impl<A: App> Running<A> {
 
     /// Writes a snapshot, or syncs the database. `None` if the database has put that off. Blocks.
     pub(crate) fn save(&self, flusher: &Flusher<A>) -> io::Result<Option<Anchor>> {
-        let stop = |error: &io::Error| self.driver.fail_member(Arc::new(failed("syncing the database")(error)));
+        let stop = |error: &io::Error| {
+            self.driver.fail_member(Arc::new(ErrorKind::Failed.because("syncing the database", error)));
+        };
         if flusher.has_database { flusher.try_sync().inspect_err(stop) } else { flusher.snapshot_now().map(Some) }
     }
 
@@ -191,12 +194,16 @@ impl<A: App> Running<A> {
         let earlier = self.transport.peers().into_iter().find(|peer| peer.node == node).and_then(|peer| peer.address);
         self.transport.set_peer(node, Some(address.clone()));
         // The group version may be just about to rise.
-        let needed = || self.health.versions.group().max(self.common_version());
+        let needed = || self.health.versions.group().max(self.common_version().app);
         let mut too_old = None;
         let mut refusals = 0;
+        let mut protocol = Ok(());
         let inquiry = async {
             while refusals < OLD_INQUIRIES_MAX {
-                if let Some((peer, version)) = newcomers.recv().await.ok().filter(|(peer, _)| peer.node == node) {
+                if let Some((peer, own)) = newcomers.recv().await.ok().filter(|(peer, _)| peer.node == node) {
+                    protocol = self.require_protocol(node, own.protocol);
+                    protocol.as_ref().ok()?;
+                    let version = own.app;
                     if needed() <= version {
                         return Some(peer.incarnation);
                     }
@@ -209,6 +216,7 @@ impl<A: App> Running<A> {
         let heard = timeout(self.request_timeout, inquiry).await.ok().flatten();
         // Another caller may have added the node meanwhile.
         let found = match (heard.or_else(|| self.membership().incarnation(node)), too_old) {
+            _ if let Err(outdated) = &protocol => Err(outdated.clone()),
             (Some(incarnation), _) => self.check_address(node, incarnation, address).await.map(|()| incarnation),
             // Version 0 is never stated, so a few messages without a version prove nothing.
             (None, Some(0)) if refusals < OLD_INQUIRIES_MAX => Err(ErrorKind::Unavailable.saying(format_args!(

@@ -12,7 +12,7 @@ use crate::app::App;
 use crate::error::{Error, ErrorKind, superseded};
 use crate::external::data::ExternalData;
 use crate::leadership::Leadership;
-use crate::observer::{MemberStatus, Observer};
+use crate::observer::{Measurement, MemberStatus, Observer, StoreStatus};
 use crate::running::Running;
 use crate::schema::Schema;
 use crate::writes::Writes;
@@ -118,12 +118,14 @@ impl<A: App> Shared<A> {
             log_write_stalls: 0,
             messages_dropped: 0,
             apply_backlog: Duration::ZERO,
+            store: None,
             has_stopped: false,
         };
         let running =
             if let Phase::Running(running) = &*self.phase.borrow() { Some(Arc::clone(running)) } else { None };
         if let Some(running) = running {
             let driver = running.driver.status();
+            status.store = running.store.as_ref().map(|store| StoreStatus::of(&store.report()));
             status.apply_backlog = self.writes.backlog();
             (status.peers, status.last_index, status.log_bytes) =
                 (running.peers(), driver.last().index, driver.log_bytes);
@@ -169,6 +171,7 @@ impl<A: App> Drop for StopNotice<A> {
         (stats.state, stats.leader) = (Role::Learner, None);
         self.shared.end_leadership();
         self.shared.report_stop();
+        self.shared.observer.report(Measurement::Stop(self.reason.kind()));
         self.shared.writes.close(&self.reason);
         self.shared.phase.send_replace(Phase::Stopped(self.reason.clone(), stats));
     }

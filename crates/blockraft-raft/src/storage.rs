@@ -14,5 +14,6 @@ pub(crate) mod delays;
 pub(crate) mod directory;
 pub(crate) mod files;
 pub(crate) mod identity;
+pub(crate) mod inspection;
 pub(crate) mod memory;
-mod volume;
+pub(crate) mod volume;

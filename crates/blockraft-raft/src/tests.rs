@@ -2,14 +2,18 @@
 
 #[cfg(seeded_bugs)]
 mod admission_mutations;
+mod backup_checks;
 mod backups;
+mod batch_formats;
 mod batches;
 mod blocked;
 mod bootstraps;
 mod commands;
 mod comparisons;
+mod damaged_logs;
 mod databases;
 mod directories;
+mod error_kinds;
 mod formats;
 mod forwards;
 mod group;
@@ -21,14 +25,17 @@ mod log_engines;
 mod losses;
 mod members;
 mod mutated;
+mod new_commands;
 mod options;
 mod overload;
 mod peers;
 mod power_cuts;
 mod priorities;
+mod protocols;
 mod recovery;
 mod requests;
 mod restores;
+mod retention;
 mod service;
 mod services;
 mod slow_links;

@@ -14,7 +14,7 @@ use core::time::Duration;
 use std::collections::{BTreeMap, VecDeque};
 
 use blockraft_transport::Peer;
-use blockraft_types::{NodeId, Sequence};
+use blockraft_types::{LogIndex, NodeId, Sequence};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
@@ -24,7 +24,7 @@ use crate::admission::backlog::{BacklogReport, Progress};
 use crate::admission::cost::Apply;
 use crate::admission::kinds::{KindCosts, KindCounts};
 use crate::admission::{Admission, BATCH_BYTES_MAX, Pending, Window};
-use crate::batch::{self, BatchId, Call};
+use crate::batch::{self, BatchId, Call, Header};
 use crate::error::{Error, ErrorKind, removed, unavailable};
 use crate::external::command::OriginalCommand;
 
@@ -156,7 +156,7 @@ impl<R> Writes<R> {
     }
 
     /// Makes a batch of the oldest commands, if any still have callers and enough time, and the window admits them.
-    pub(crate) fn begin(&self, now: Instant) -> Option<Outgoing> {
+    pub(crate) fn begin(&self, now: Instant, horizon: Option<LogIndex>) -> Option<Outgoing> {
         let all = &mut *self.commands.lock();
         let window = all.window(now);
         let time_needed = all.admission.time_needed(&window, now);
@@ -188,10 +188,10 @@ impl<R> Writes<R> {
         commands.first()?;
         all.admission.began(&window, amount.commands, now);
         let sequence = all.newest.plus(1);
-        let id = BatchId { node: self.own.node, boot: self.own.boot, sequence };
-        let shared = if let [only] = commands.as_mut_slice() { only.call.share_as_batch(id) } else { None };
-        let body =
-            shared.unwrap_or_else(|| batch::encode(id, commands.iter().flat_map(|command| command.call.commands())));
+        let header = Header { id: BatchId { node: self.own.node, boot: self.own.boot, sequence }, horizon };
+        let shared = if let [only] = commands.as_mut_slice() { only.call.share_as_batch(header) } else { None };
+        let body = shared
+            .unwrap_or_else(|| batch::encode(header, commands.iter().flat_map(|command| command.call.commands())));
         let (sender, settled) = oneshot::channel();
         let outgoing = Outgoing { sequence, body, commands: commands.len(), time_needed, settled };
         all.newest = sequence;
@@ -326,7 +326,8 @@ impl<R> Writes<R> {
         commands.queue.iter().for_each(|command| queued.add(command));
         commands.queued = queued;
         let sent = commands.open.values_mut().flat_map(|open| &mut open.commands);
-        sent.filter(is_late).for_each(|command| command.caller = None);
+        let is_given_up = |command: &&mut Command<R>| command.deadline + command.call.extra_wait <= now;
+        sent.filter(is_given_up).for_each(|command| command.caller = None);
         self.room.notify_waiters();
     }
 

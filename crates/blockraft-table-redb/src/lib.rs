@@ -39,11 +39,13 @@
 //!
 //! A batch rewrites each page of 4 KiB that it changes, so random keys in a large table cost one to three pages each. The
 //! old pages are reused after the next flush, once no older view exists. Removing a range takes time in proportion to
-//! its keys. Because of the checksums, other programs can't open the file as a redb database.
+//! its keys. On a nearly full volume, `count_reusable_space` reads the whole file, and writes wait for it.
+//! Because of the checksums, other programs can't open the file as a redb database.
 
 mod checked;
 mod file;
 mod table;
+mod usage;
 
 pub use table::RedbTable;
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Instant;
 use std::{fmt, io};
 
+use blockraft_platform::DataPath;
 use blockraft_table::table::{FlushError, Pair, ReadError, WriteError};
 use blockraft_table::{Change, KeyRange, PageLimit, Space, Table, View, WriteBatch};
 use parking_lot::{Mutex, RwLock};
@@ -28,6 +29,7 @@ pub struct RedbTable {
     usage: Mutex<Usage>,
     database: Database,
     lock: Option<Locked>,
+    data: Option<DataPath>,
 }
 
 impl RedbTable {
@@ -42,6 +44,7 @@ impl RedbTable {
             let lock = Locked::open(path, |file| Self::create(FileBackend::new(file)))?;
             let mut table = Self::open_with(FileBackend::new(lock.handle()?), CACHE_BYTES)?;
             table.lock = Some(lock);
+            table.data = Some(DataPath::mark(path)?);
             Ok(table)
         };
         open()
@@ -63,7 +66,14 @@ impl RedbTable {
         guarded(|| {
             let database = Builder::new().set_cache_size(cache_bytes).create_with_backend(file)?;
             let latest = RwLock::new(Snapshot::of(&database)?);
-            Ok(Self { latest, state: Mutex::new(State::Unflushed), usage: Mutex::default(), database, lock: None })
+            Ok(Self {
+                latest,
+                state: Mutex::new(State::Unflushed),
+                usage: Mutex::default(),
+                database,
+                lock: None,
+                data: None,
+            })
         })
     }
 

@@ -5,6 +5,7 @@ use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
 
+use blockraft_platform::DataPath;
 use blockraft_table::table::{FlushError, Pair, ReadError, WriteError};
 use blockraft_table::{Change, KeyRange, PageLimit, Space, Table, View, WriteBatch};
 use rocksdb::perf::{PerfContext, PerfMetric, PerfStatsLevel, set_perf_stats};
@@ -27,6 +28,7 @@ pub struct RocksTable {
     /// The options for reads without a view. Kept, since new options need an allocation.
     latest: Arc<ReadOptions>,
     filter: Option<Arc<KeyFilter>>,
+    _data: Option<Arc<DataPath>>,
 }
 
 /// What to do if no database exists.
@@ -57,7 +59,8 @@ impl RocksTable {
         rocksdb.create_if_missing(missing == Missing::Made);
         // Batched reads need a handle of the column family, which `DB::open` doesn't keep.
         let database = DB::open_cf_with_opts(&rocksdb, path, [(DEFAULT_COLUMN_FAMILY_NAME, rocksdb.clone())])?;
-        Ok(Self { database: Arc::new(database), prefix: None, latest: Arc::default(), filter: None })
+        let data = DataPath::mark(path).ok().map(Arc::new);
+        Ok(Self { database: Arc::new(database), prefix: None, latest: Arc::default(), filter: None, _data: data })
     }
 
     /// Restricts the table to the database keys that start with `prefix`; callers leave the prefix out.

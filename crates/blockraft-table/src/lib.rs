@@ -26,10 +26,14 @@
 
 pub mod key_list;
 pub mod memory;
+mod page;
+mod space;
 pub mod suite;
 pub mod table;
 
 pub use memory::MemoryTable;
+pub use page::PageLimit;
+pub use space::Space;
 pub use table::{Change, KeyRange, Table, View, WriteBatch};
 
 #[cfg(test)]

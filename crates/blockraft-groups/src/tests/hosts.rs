@@ -48,6 +48,23 @@ async fn start_on_disk(root: &Path, new: &[&str]) -> Vec<(Host, Vec<RaftNode<Jou
 }
 
 #[tokio::test]
+async fn a_member_whose_restore_has_failed_is_not_listed_and_starts_no_empty_group() {
+    for place in ["", "raft"] {
+        let root = TempDir::new().unwrap();
+        let host = start(root.path()).await.unwrap();
+        let group = host.group("a", NodeId(1)).await.unwrap();
+        let builder = member(1, 1).on_disk(group.directory().join(place), FileLog::opener());
+        group.start(builder.bootstrap_from(root.path().join("no-backup"))).await.unwrap_err();
+        assert_eq!(host.groups(), []);
+        let group = host.group("a", NodeId(1)).await.unwrap();
+        let builder = member(1, 1).on_disk(group.directory().join(place), FileLog::opener());
+        let refusal = group.start(builder).await.unwrap_err();
+        assert!(refusal.to_string().contains("a restore has failed"), "{refusal}");
+        host.delete("a", NodeId(1)).await.unwrap();
+    }
+}
+
+#[tokio::test]
 async fn durable_groups_return_after_a_restart_except_a_deleted_one() {
     let root = TempDir::new().unwrap();
     let hosts = start_on_disk(root.path(), &["a", "b", "c"]).await;

@@ -180,7 +180,7 @@ fn the_opener_refuses_a_log_that_lost_its_end_or_its_version_record() {
     RocksLog::opener()(folder.path()).unwrap().persist(vec![scribe.entries(2, 1, 10)]).unwrap();
     scribe::roll_back(folder.path(), older.path());
     let refusal = RocksLog::opener()(folder.path()).unwrap_err();
-    assert!(matches!(refusal.downcast_ref(), Some(OpenError::LostTail { .. })), "{refusal}");
+    assert!(refusal.is::<blockraft_log::Damage>() && refusal.to_string().contains("is left of it"), "{refusal}");
 
     fs::remove_file(folder.path().join("FORMAT")).unwrap();
     let before = scribe::files(folder.path());

@@ -11,7 +11,7 @@ use tracing::warn;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Adopted {
-    /// The blocks that weren't replicated before.
+    /// The blocks that [`BlockNode`](crate::BlockNode) didn't hold before.
     pub added: usize,
     /// The replicated blocks of which no member has an intact copy, such as damaged files.
     /// [`CidBlocks::list_missing`](crate::CidBlocks::list_missing) names them.

@@ -140,6 +140,7 @@ impl<B: Backend> Copies<B> {
     /// The store has taken a fetched block, and can read it.
     pub(crate) fn fetched(&mut self, key: &Key, block: &B::Block) -> io::Result<()> {
         self.has_refused_fetched = false;
+        self.repaired += u64::from(self.is_missing(key)?);
         self.count_unflushed(core::slice::from_ref(block));
         self.set_repaired(key)
     }

@@ -41,6 +41,8 @@ pub(crate) struct Copies<B: Backend> {
     pub(super) last_error: Option<StoreError>,
     /// Rises whenever the member gets closer to being complete.
     pub(super) progress: u64,
+    /// The missing blocks that were fetched since the start.
+    pub(super) repaired: u64,
 }
 
 /// How far the member is after its start.

@@ -13,6 +13,10 @@ pub(crate) enum Map {
     Entries,
     /// The entries that have changed since a snapshot was taken, as they were.
     Replaced(u64),
+    /// The holds on listed keys, where they differ from the default.
+    Holds,
+    /// As `Replaced`, for the holds.
+    ReplacedHolds(u64),
 }
 
 impl Map {
@@ -22,6 +26,8 @@ impl Map {
             Self::Held => [&[5], key].concat(),
             Self::Rules => [&[6], key].concat(),
             Self::Entries => [&[7], key].concat(),
+            Self::Holds => [&[8], key].concat(),
+            Self::ReplacedHolds(view) => [&[TEMPORARY, 4][..], &view.to_be_bytes(), &[0], key].concat(),
             Self::Replaced(view) => [&[TEMPORARY, 3][..], &view.to_be_bytes(), &[0], key].concat(),
         }
     }

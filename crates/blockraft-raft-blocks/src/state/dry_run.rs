@@ -78,6 +78,15 @@ impl Access for DryRun<'_> {
         !self.changes.lock().deleted_blocks.contains(cid) && self.state.has_block(cid)
     }
 
+    /// A hold may need a record.
+    fn hold_block(&self, cid: &Cid) -> io::Result<bool> {
+        let is_listed = self.has_block(cid);
+        if is_listed {
+            self.changes.lock().added_bytes += ROW_BYTES + cid.encoded_len();
+        }
+        Ok(is_listed)
+    }
+
     /// Only deletes get here: a command with attached blocks is refused without a dry run.
     fn change_block(&self, cid: &Cid, _: Effect<(Cid, Bytes)>) -> io::Result<bool> {
         let was_listed = self.has_block(cid);

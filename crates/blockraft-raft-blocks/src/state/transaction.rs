@@ -75,6 +75,10 @@ impl<'a> Transaction<'a> {
         Self { state: State::new(blocks), index, failure: None }
     }
 
+    pub(super) fn over(state: &'a dyn Access, index: LogIndex) -> Self {
+        Self { state: State(state), index, failure: None }
+    }
+
     /// The index of the command's log entry. It never falls, but commands that were sent together share one.
     #[must_use]
     pub const fn index(&self) -> LogIndex {
@@ -156,7 +160,7 @@ impl AttachedBlock {
 }
 
 /// The blocks of an application without the type of its store.
-trait Access: Sync {
+pub(super) trait Access: Sync {
     fn entry(&self, key: &[u8]) -> io::Result<Option<Vec<u8>>>;
     fn entries(&self, first: &[u8], limit: usize) -> io::Result<Pairs>;
     fn set_entry(&self, key: &[u8], value: Option<Vec<u8>>) -> io::Result<()>;

@@ -204,6 +204,18 @@ pub(super) async fn labels(factory: &mut impl StoreFactory) -> Checked {
     store.expect(Present, &kept).await
 }
 
+pub(super) async fn any_block(factory: &mut impl StoreFactory) -> Checked {
+    let store = Probe::create(factory).await?;
+    if store.0.has_any().await == Some(true) {
+        return Err("a new store claims to have a block".to_owned());
+    }
+    store.put(&[small(0)]).await?;
+    if store.0.has_any().await == Some(false) {
+        return Err("a store with a block claims to have none".to_owned());
+    }
+    Ok(())
+}
+
 pub(super) async fn full_error(factory: &mut impl StoreFactory) -> Checked {
     let Some(Full { error, .. }) = fill(factory).await? else { return Ok(()) };
     let mut kinds = chain(&*error).filter_map(|error| error.downcast_ref::<io::Error>()).map(io::Error::kind);

@@ -29,7 +29,7 @@ async fn correct_stores_of_both_kinds_conform() {
 
 #[tokio::test]
 async fn each_broken_store_violates_its_rule() {
-    let rules: [(&str, &[Quirk]); 17] = [
+    let rules: [(&str, &[Quirk]); 18] = [
         ("from its put until its delete", &[Quirk::IgnoresDeletes, Quirk::HasEverything]),
         ("affects all its blocks", &[Quirk::CutsBatches]),
         ("batch may be empty", &[Quirk::RefusesEmptyBatches]),
@@ -55,6 +55,7 @@ async fn each_broken_store_violates_its_rule() {
         ("beside other calls", &[Quirk::HidesBlocksInWrites, Quirk::RefusesFlushesInWrites, Quirk::NeedsOneThread]),
         ("survive reopening", &[Quirk::IgnoresFlushes, Quirk::FlushesOnlyPuts]),
         ("its last label", &[Quirk::StartsWithLabel, Quirk::KeepsFirstLabel, Quirk::LosesLabel]),
+        ("`has_any`", &[Quirk::ClaimsToBeEmpty, Quirk::ClaimsToHaveBlocks]),
         ("`StorageFull`", &[Quirk::FullIsText, Quirk::FullIsOtherKind]),
         (
             "then accepts puts",
@@ -107,6 +108,8 @@ enum Quirk {
     StartsWithLabel,
     KeepsFirstLabel,
     LosesLabel,
+    ClaimsToBeEmpty,
+    ClaimsToHaveBlocks,
     FullIsText,
     FullIsOtherKind,
     FullStopsReads,
@@ -268,6 +271,14 @@ impl CidStore for Store {
             _ => state.flushed = blocks,
         }
         Ok(())
+    }
+
+    async fn has_any(&self) -> Option<bool> {
+        match self.quirk {
+            Quirk::ClaimsToBeEmpty => Some(false),
+            Quirk::ClaimsToHaveBlocks => Some(true),
+            _ => None,
+        }
     }
 
     async fn owner(&self) -> StoreResult<Option<String>> {

@@ -22,8 +22,8 @@ use futures::future::join_all;
 
 use crate::tests::faults::clients::{Client, Model};
 use crate::tests::faults::names::{Named, Uploader, logic_command};
-use crate::tests::faults::rivals::{LogicCommand, Rivals};
 use crate::tests::faults::nemesis::Nemesis;
+use crate::tests::faults::rivals::{LogicCommand, Rivals};
 use crate::tests::group::TestApp;
 use crate::tests::store::{Cids, Store, delete, put};
 
@@ -73,7 +73,12 @@ async fn run_with_names<const COUNTS_USES: bool>(seed: u64) {
 }
 
 /// `more_work` runs beside the clients in each round.
-async fn simulate<A: TestApp>(seed: u64, model: &Model<A>, logic: Option<LogicCommand<A>>, mut more_work: impl AsyncFnMut()) -> Nemesis<'_, A> {
+async fn simulate<A: TestApp>(
+    seed: u64,
+    model: &Model<A>,
+    logic: Option<LogicCommand<A>>,
+    mut more_work: impl AsyncFnMut(),
+) -> Nemesis<'_, A> {
     let mut chance = StdRng::seed_from_u64(seed);
     let mut clients = [1, 2, 3].map(|id| Client::new(id, StdRng::from_rng(&mut chance)));
     let mut nemesis = Nemesis::start(seed, chance, model).await;
@@ -88,7 +93,12 @@ async fn simulate<A: TestApp>(seed: u64, model: &Model<A>, logic: Option<LogicCo
     // The new member's store may be full.
     assert!(has_early_join || !model.settled(tokio::time::Instant::now()).is_empty());
     for _ in 0..ROUNDS {
-        tokio::join!(join_all(clients.iter_mut().map(|client| client.work(model))), rivals.work(), nemesis.inject(), more_work());
+        tokio::join!(
+            join_all(clients.iter_mut().map(|client| client.work(model))),
+            rivals.work(),
+            nemesis.inject(),
+            more_work()
+        );
         nemesis.check_copies().await;
         nemesis.check_deletions().await;
         nemesis.sometimes_ignore_codecs().await;

@@ -6,17 +6,39 @@ use std::panic::catch_unwind;
 use crate::planted;
 use crate::tests::{
     adoptions, calls, catch_ups, cids, costs, decoding, faults, flushes, full_stores, hanging_stores, holders, lists,
-    multihashes, own_state, ownership, read_errors, removals, repairs, restarts, returning_volumes, wrappers,
+    multihashes, own_state, ownership, read_errors, removals, repairs, restarts, returning_volumes, used_stores,
+    wrappers,
 };
 
 #[test]
 fn each_injected_bug_of_a_replicated_block_store_fails_a_test() {
     let cases: &[(&str, fn())] = &[
+        ("GrowthAdmittedOnFullVolume", super::full_volumes::one_full_voter_stops_growth_everywhere_but_no_removal),
+        ("FullVolumeOfPeerIgnored", super::full_volumes::one_full_voter_stops_growth_everywhere_but_no_removal),
+        ("RemovalRefusedOnFullVolume", super::full_volumes::one_full_voter_stops_growth_everywhere_but_no_removal),
+        ("LargeSaveInOneBatch", super::full_volumes::a_save_on_a_full_volume_takes_small_steps_and_survives_any_crash),
+        (
+            "JournalUnfinishedAtStart",
+            super::full_volumes::a_save_on_a_full_volume_takes_small_steps_and_survives_any_crash,
+        ),
+        ("ClosedListReadsAsEmpty", super::scans::every_reader_of_a_closed_list_fails),
+        ("ScanRereadsRemovedRows", super::scans::draining_queues_reads_a_few_rows_for_each_key),
+        ("GapHidesInsertedRow", super::scans::scans_are_those_of_a_plain_map_whatever_was_removed),
+        ("PageWithoutByteLimit", super::scans::a_page_of_large_values_is_short),
         ("LocalSnapshotWithoutFlush", restarts::a_power_cut_of_the_only_member_loses_no_put),
         ("RejectedBlockProposed", calls::a_block_that_the_store_rejects_is_neither_put_nor_adopted),
         ("RejectedBlockAdopted", calls::a_block_that_the_store_rejects_is_neither_put_nor_adopted),
         ("TornPutKept", restarts::a_power_cut_of_the_only_member_loses_no_put),
         ("FailedStoreFlushRetried", restarts::a_failed_flush_is_never_retried_and_the_log_is_kept),
+        ("DeleteReleasesLogicHold", super::holds::neither_caller_deletes_the_block_of_the_other_under_any_cid),
+        ("LogicReleasesBlockNodeHold", super::holds::neither_caller_deletes_the_block_of_the_other_under_any_cid),
+        ("EarlierStateHoldsNothing", super::holds::both_callers_hold_the_blocks_of_an_earlier_state),
+        ("HoldsNotInSnapshot", super::holds::holds_follow_a_model_through_snapshots_and_restarts),
+        ("HoldsNotFrozen", super::holds::holds_follow_a_model_through_snapshots_and_restarts),
+        ("HoldsNotLoaded", super::holds::holds_follow_a_model_through_snapshots_and_restarts),
+        ("AdoptedOnlyAsRaw", super::adopted_cids::every_cid_finds_and_deletes_an_adopted_file),
+        ("DeleteReleasesOtherCid", super::adopted_cids::a_delete_leaves_the_block_that_was_put_under_another_cid),
+        ("AdoptionSkipsBlockOfLogic", super::adopted_cids::an_adopted_file_outlasts_the_hold_of_the_logic),
         ("StoreUncheckedAtStart", repairs::an_emptied_or_rolled_back_store_is_refilled_without_a_read),
         ("RepairUnverified", repairs::wrong_bytes_from_a_peer_are_dropped_and_the_repair_is_retried),
         ("RepairUnflushed", repairs::a_damaged_block_is_served_and_repaired_durably),
@@ -89,14 +111,20 @@ fn each_injected_bug_of_a_replicated_block_store_fails_a_test() {
         ("UnrecognisedStoreTakesHeldBlocks", ownership::a_put_that_only_the_log_has_is_not_hidden_in_a_mount_point),
         ("UnrecognisedCopiesUnverified", ownership::the_copies_in_the_store_of_another_member_are_verified),
         ("ReturningVolumeMissesDeletes", returning_volumes::a_returning_volume_gets_the_deletes_that_it_has_missed),
-        (
-            "ForeignLabelAccepted",
-            ownership::a_new_directory_claims_any_store_and_a_later_start_refuses_that_of_another_group,
-        ),
+        ("ForeignLabelAccepted", ownership::a_member_refuses_its_store_after_another_group_has_taken_it_over),
         ("LabelNotReadBeforeDenial", ownership::a_volume_that_vanishes_under_a_running_member_loses_no_block),
         (
             "PutsAdmittedWithoutVolume",
             ownership::an_empty_mount_point_stops_puts_backups_and_membership_changes_until_the_volume_is_back,
+        ),
+        ("BootstrapBesideLabel", used_stores::empty_directories_bootstrap_no_group_beside_labelled_stores),
+        ("JoinRecordedBeforeStoreCheck", used_stores::a_new_member_takes_a_copy_of_its_own_groups_store_but_no_other),
+        ("ForgottenTakeOverRepeats", used_stores::a_forgotten_take_over_option_takes_no_store_again),
+        ("UnlistedFilesAreGarbage", used_stores::files_from_before_the_first_start_stay_until_they_are_given_up),
+        ("ConsentOutlastsStore", used_stores::the_files_of_a_replaced_store_stay_until_they_are_given_up),
+        (
+            "ImplicitBootstrapBesideBlocks",
+            used_stores::a_single_node_bootstraps_beside_unlabelled_blocks_only_on_request,
         ),
         ("JoinErasesBroughtFiles", removals::a_join_erases_no_block_that_the_member_has_brought),
         ("AdoptionIgnoresDeletedFiles", removals::an_adoption_skips_the_files_of_deleted_blocks_and_of_other_cids),

@@ -287,6 +287,10 @@ impl CidStore for Store {
         self.call("flush", |calls| calls.flushes += 1, sync)?
     }
 
+    async fn has_any(&self) -> Option<bool> {
+        Some(!self.blocks().is_empty())
+    }
+
     async fn owner(&self) -> StoreResult<Option<String>> {
         self.call("owner", |_| {}, |content| content.owner.clone())
     }

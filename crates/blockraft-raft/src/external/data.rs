@@ -4,17 +4,21 @@ use core::fmt;
 use std::io;
 use std::sync::Arc;
 
+use blockraft_types::LogIndex;
+
 use crate::external::command::{EncodedCommand, OriginalCommand};
 use crate::external::store::{ExternalCommands, ExternalStore, SnapshotPurpose};
 use crate::snapshot::Snapshot;
 
 /// The block store within the application `A`, whose commands are `C`. See [`App::external_data`](crate::App::external_data).
-pub struct ExternalData<A, C>(Box<dyn Layer<A, C>>);
+pub struct ExternalData<A, C>(Box<dyn Layer<A, C>>, GrowthCheck<A, C>);
+
+type GrowthCheck<A, C> = Arc<dyn Fn(&A, &C, LogIndex) -> bool + Send + Sync>;
 
 impl<A: 'static, C: 'static> ExternalData<A, C> {
     /// For an application whose commands and snapshots are those of `store`.
     pub fn new(store: Arc<dyn ExternalCommands<C>>) -> Self {
-        Self(Box::new(Innermost(store)))
+        Self(Box::new(Innermost(store)), Arc::new(|_, _, _| false))
     }
 
     /// For an application `W` that contains `A`, and whose commands are `D`.
@@ -31,7 +35,22 @@ impl<A: 'static, C: 'static> ExternalData<A, C> {
         commands: fn(&D) -> &[C],
         snapshot: fn(&W, Snapshot) -> Snapshot,
     ) -> ExternalData<W, D> {
-        ExternalData(Box::new(Wrapper { data: self, inner, commands, snapshot }))
+        let inner_grows = Arc::clone(&self.1);
+        let grows =
+            move |app: &W, command: &D, index| commands(command).iter().any(|it| inner_grows(inner(app), it, index));
+        ExternalData(Box::new(Wrapper { data: self, inner, commands, snapshot }), Arc::new(grows))
+    }
+
+    /// For an application that stores more than blocks. `grows` says whether a command would enlarge that state at a log index, and
+    /// must change nothing. It runs only while a voter's [volume is full](ExternalStore::is_volume_full), and may block.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_growth_check(self, grows: fn(&A, &C, LogIndex) -> bool) -> Self {
+        Self(self.0, Arc::new(grows))
+    }
+
+    pub(crate) fn grows(&self, app: &A, command: &C, index: LogIndex) -> bool {
+        (self.1)(app, command, index)
     }
 
     pub(crate) fn store(&self) -> Arc<dyn ExternalStore> {

@@ -10,7 +10,7 @@ pub struct BlockHealth {
     pub missing: Option<u64>,
     /// Those of the missing blocks that no member has.
     pub lost: u64,
-    /// Whether the store has refused a block for lack of space.
+    /// Whether the store has refused a block for lack of space, or the volume of the block list is nearly full.
     pub is_full: bool,
 }
 
@@ -36,6 +36,10 @@ pub struct StoreReport {
     pub unconfirmed_losses: u64,
     /// The store's last error, while it keeps the member from being complete.
     pub error: Option<String>,
+    /// The listed blocks. Peers aren't told.
+    pub blocks: u64,
+    /// The missing blocks that were fetched since the start. Peers aren't told.
+    pub repaired: u64,
 }
 
 impl StoreReport {
@@ -43,7 +47,7 @@ impl StoreReport {
     pub(crate) fn of_peer(health: BlockHealth, progress: u64, condition: Option<StoreCondition>) -> Self {
         let usual = StoreCondition { is_recognised: true, unconfirmed_losses: 0, error: None };
         let StoreCondition { is_recognised, unconfirmed_losses, error } = condition.unwrap_or(usual);
-        Self { health, progress, is_recognised, unconfirmed_losses, error }
+        Self { health, progress, is_recognised, unconfirmed_losses, error, ..Self::default() }
     }
 
     pub(crate) const fn blocks(&self) -> BlockReport {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::external::attachment::Attachment;
+use crate::external::attachment::{Attachment, NewMember};
 use crate::external::command::{EncodedCommand, OriginalCommand};
 use crate::external::peers::Peers;
 use crate::external::report::StoreReport;
@@ -21,6 +21,12 @@ pub type StoreFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 ///
 /// Handles of a stopped member keep this value, so it must not keep the store open. Only the methods that say so may block.
 pub trait ExternalStore: Send + Sync + 'static {
+    /// Why a member on an empty storage must not have this store, and what the operator can do. Writes nothing. May block.
+    ///
+    /// # Errors
+    /// The store failed. The member doesn't start.
+    fn objection(&self, member: &NewMember) -> io::Result<Option<String>>;
+
     /// Ties the store to the member, before any state is restored or applied. May block.
     ///
     /// # Errors
@@ -35,6 +41,11 @@ pub trait ExternalStore: Send + Sync + 'static {
 
     /// The condition of the store, from which members decide on puts and on membership changes.
     fn report(&self) -> StoreReport;
+
+    /// Whether the volume with the stored state is nearly full, so that commands must not enlarge it. It is asked for each command.
+    fn is_volume_full(&self) -> bool {
+        false
+    }
 
     /// Forgets which blocks are lost, and asks the peers for them again. A membership change calls it first.
     fn recheck_lost(&self);
@@ -115,6 +126,8 @@ pub enum SnapshotPurpose {
     CatchUp,
     /// For a backup. It has all blocks but the lost ones, which it adds to the counter.
     Backup(Arc<AtomicU64>),
+    /// For a backup beside a copy of the store. Each listed block is lost, in the snapshot, or durable in the store.
+    BackupWithoutBlocks,
 }
 
 /// The part of [`ExternalData`](crate::ExternalData) that needs no knowledge of the application. See [`App::repairer`](crate::App::repairer).

@@ -76,8 +76,10 @@ fn without_pointers(name: &str) -> &str {
 const ANY: Sample = Sample { text: "1", bytes: &[1; 16] };
 
 /// Types with a hand-written `Deserialize` that are common in commands.
-const KNOWN_TYPES: [(&str, Sample); 9] = [
+const KNOWN_TYPES: [(&str, Sample); 11] = [
     ("blockraft_blocks::multihash::Multihash", Sample { bytes: b"\x12\x20an arbitrary digest of 32 bytes.", ..ANY }),
+    ("blockraft_raft_blocks::key::Key", ANY),
+    ("blockraft_raft_blocks::snapshot::entries::Buffer", ANY),
     ("bytes::bytes::Bytes", ANY),
     ("chrono::datetime::DateTime", Sample { text: "2000-01-01T00:00:00Z", ..ANY }),
     ("chrono::naive::date::NaiveDate", Sample { text: "2000-01-01", ..ANY }),

@@ -2,7 +2,6 @@
 
 use core::fmt::Display;
 use std::io;
-use std::path::Path;
 use std::sync::Arc;
 
 use crate::storage::delays::Delays;
@@ -24,11 +23,6 @@ pub(crate) trait Files: Display + Send + Sync {
 
     /// Succeeds also for a missing file.
     fn remove(&self, name: &str) -> io::Result<()>;
-
-    /// Whether writing to `path` would replace one of the member's files, or a part of its log.
-    fn owns(&self, _path: &Path) -> bool {
-        false
-    }
 
     /// The bytes that the log could take on its volume, if that is known.
     fn log_space(&self) -> Option<u64> {

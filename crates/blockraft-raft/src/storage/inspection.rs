@@ -5,7 +5,6 @@ use std::io;
 use std::path::Path;
 
 use crate::storage::backup_file::BackupFile;
-use crate::storage::checked_file;
 use crate::storage::identity::Identity;
 
 /// Whether a member was started in `directory`, and has never had a group. False if that can't be read. Blocks.
@@ -15,10 +14,7 @@ pub fn has_never_joined(directory: &Path) -> bool {
 }
 
 fn read_identity(directory: &Path) -> io::Result<Identity> {
-    let name = "identity";
-    let file = File::open(directory.join(name))?;
+    let file = File::open(directory.join("identity"))?;
     let length = file.metadata()?.len();
-    let file = BackupFile::new(file, length);
-    checked_file::verify(&file, name)?;
-    Ok(checked_file::open(&file, name)?.0)
+    Ok(Identity::load(&BackupFile::new(file, length))?.0)
 }

@@ -9,7 +9,6 @@ use blockraft_types::NodeId;
 use tempfile::TempDir;
 
 use crate::error::ErrorKind;
-use crate::storage::checked_file;
 use crate::storage::identity::Identity;
 use crate::tests::group::{Group, PATIENCE, assert_error};
 use crate::tests::list::Command;
@@ -98,7 +97,7 @@ async fn lost_at_version_two(directory: &TempDir) -> (Group, PathBuf) {
 }
 
 fn has_group(storage: &MemoryStorage) -> bool {
-    checked_file::open::<Identity>(storage.open().0.as_ref(), "identity").is_ok_and(|(own, _)| own.genesis.is_some())
+    Identity::load(storage.open().0.as_ref()).is_ok_and(|(own, _)| own.genesis.is_some())
 }
 
 async fn assert_version_one_is_refused(group: &mut Group, path: &Path) {

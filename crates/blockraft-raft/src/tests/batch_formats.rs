@@ -102,6 +102,10 @@ impl App for Events {
 }
 
 impl ExternalStore for Events {
+    fn objection(&self, _: &crate::NewMember) -> io::Result<Option<String>> {
+        Ok(None)
+    }
+
     fn attach(&self, _: Attachment) -> io::Result<()> {
         Ok(())
     }

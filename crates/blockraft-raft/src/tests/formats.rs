@@ -35,7 +35,7 @@ fn all_formats_have_their_golden_bytes() {
     let (voters, addresses) = ([(node, incarnation)].into(), [(node, "a:7".to_owned())].into());
     let genesis = Membership { voters, addresses, ..Membership::default() };
     let (files, mut log) = MemoryStorage::new().open();
-    Identity { node, incarnation, genesis: None }.join(genesis.clone(), files.as_ref(), &mut log).unwrap();
+    Identity { node, incarnation, genesis: None }.join(genesis.clone(), 1, files.as_ref(), &mut log).unwrap();
     let mut applied = Applied::new(genesis.clone());
     assert!(applied.admit(BATCH));
     (applied.position.term.0, applied.position.index.0, applied.membership_index.0) = (4, 9, 6);
@@ -54,7 +54,8 @@ fn all_formats_have_their_golden_bytes() {
     // Format 2, as 0.5.0 wrote it: the group version, and then the items.
     checked_file::encode(&|bytes| files.append("backup", bytes), 2, &applied, Snapshot::of_items([300_u64, 1, 300]))
         .unwrap();
-    backup::encode(&|bytes| files.append("backup-3", bytes), &applied, 300, items(), &schema).unwrap();
+    backup::encode(&|bytes| files.append("backup-3", bytes), backup::Content::All, &applied, 300, items(), &schema)
+        .unwrap();
     let (observed, described) = schema.observe(items());
     observed.write_to(&mut io::sink()).unwrap();
     let described = described().of_file(files.as_ref(), "snapshot").unwrap();
@@ -133,7 +134,15 @@ fn a_backup_whose_term_would_overflow_is_an_error() {
         let (files, mut applied) = (MemoryStorage::new().open().0, Applied::new(Membership::default()));
         applied.position.term = Term(term);
         let schema = Schema::new(&Older, TypeCheck::On, Vec::new());
-        backup::encode(&|bytes| files.append(RECEIVED, bytes), &applied, 0, Snapshot::of_items([1]), &schema).unwrap();
+        backup::encode(
+            &|bytes| files.append(RECEIVED, bytes),
+            backup::Content::All,
+            &applied,
+            0,
+            Snapshot::of_items([1]),
+            &schema,
+        )
+        .unwrap();
         assert_eq!(backup::open(files.as_ref()).ok().map(|(position, ..)| position.term), expected);
     }
 }

@@ -92,7 +92,7 @@ fn mutated_backups_start_in_a_later_term() {
     check_parser(&["snapshot", "backup", "backup-3"].map(golden), |file| {
         files.replace(RECEIVED, file).unwrap();
         let Ok((position, ..)) = backup::open(files.as_ref()) else { return false };
-        let (_, stored, _) = checked_file::open_up_to::<Applied>(3, files.as_ref(), RECEIVED).unwrap();
+        let (_, stored, _) = checked_file::open_up_to::<Applied>(4, files.as_ref(), RECEIVED).unwrap();
         assert!(stored.position.term < position.term && stored.position.index == position.index);
         true
     });

@@ -92,7 +92,15 @@ fn backup_of(state: &[u8]) -> Vec<u8> {
     let (file, state) = (Mutex::new(Vec::new()), state.to_vec());
     let (applied, snapshot) =
         (Applied::new(Membership::default()), Snapshot::of_bytes(move |out| out.write_all(&state)));
-    backup::encode(&|bytes| io::Write::write_all(&mut *file.lock(), bytes), &applied, 0, snapshot, &schema()).unwrap();
+    backup::encode(
+        &|bytes| io::Write::write_all(&mut *file.lock(), bytes),
+        backup::Content::All,
+        &applied,
+        0,
+        snapshot,
+        &schema(),
+    )
+    .unwrap();
     file.into_inner()
 }
 

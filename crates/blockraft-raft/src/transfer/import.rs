@@ -137,7 +137,7 @@ impl<A: App> Import<A> {
     fn request(&self, source: NodeId, fetch: Fetch) {
         let Running { transport, accepts_lists, .. } = self.running.as_ref();
         let message = if *accepts_lists { Message::FetchList(fetch) } else { Message::Fetch(fetch) };
-        message.send(source, transport.as_ref());
+        message.send_with(&self.running.announcement(), source, transport.as_ref());
     }
 
     async fn install(&self, Applied { position, chain, membership, membership_index, .. }: Applied) {

@@ -6,7 +6,7 @@ use core::time::Duration;
 use std::io;
 use std::sync::Arc;
 
-use blockraft_raft::{App, COMMAND_BYTES_MAX, Database, LogIndex, Snapshot, SnapshotReader};
+use blockraft_raft::{App, COMMAND_BYTES_MAX, Database, LogIndex, Snapshot, SnapshotReader, store_of};
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
 
@@ -49,7 +49,12 @@ impl Model {
         Self {
             new_storage: Box::new(move || {
                 let (open, storage) = (Arc::clone(&open), new_storage());
-                Box::new(move || Box::new(open(&storage)))
+                Box::new(move || {
+                    let app = open(&storage);
+                    // The members can't reach the store, but it must follow the rules of a new group.
+                    let _the_next_command_fails_too = store_of(&app).map(|store| store.enter_protocol_2());
+                    Box::new(app)
+                })
             }),
             can_reopen: false,
             omits_request_ids: false,

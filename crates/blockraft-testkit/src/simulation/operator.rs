@@ -141,7 +141,8 @@ impl<'a> Operator<'a> {
                     Err(error) => error,
                 };
                 last = format!("{error:?}");
-                if !matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::Stopped | ErrorKind::Failed) {
+                let may_pass = [ErrorKind::Unavailable, ErrorKind::Stopped, ErrorKind::Failed, ErrorKind::StorageFull];
+                if !may_pass.contains(&error.kind()) {
                     return None;
                 }
             }

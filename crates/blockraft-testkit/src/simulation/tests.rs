@@ -309,6 +309,8 @@ fn the_simulation_notices_each_mistake_of_a_raft_node() {
         ("FollowerLogUnlimited", &[Law::Isolates]),
         ("FullLeaderStays", &[Law::Isolates]),
         ("ExplicitTransferUndone", &[Law::Prefers]),
+        ("DamageIgnored", &[Law::Recovers, Law::Isolates]),
+        ("DamageStopsCompaction", &[Law::Runs]),
     ] {
         blockraft_raft::planted::choose(Some(mistake));
         blockraft_driver::planted::choose(Some(mistake));

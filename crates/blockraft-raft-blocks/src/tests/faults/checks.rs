@@ -64,6 +64,7 @@ impl<A: TestApp> Nemesis<'_, A> {
         for id in self.group.listed.clone() {
             self.group.until_missing(id, 0).await;
             if self.untidy.contains(&id) {
+                self.group[id].read(|app| app.cid_blocks().give_up_untracked()).await.unwrap().unwrap();
                 self.delete_untracked(id).await.unwrap();
             }
             let list = self.group[id].read(|app| self.checked_list(id, app.cid_blocks())).await.unwrap();

@@ -22,6 +22,8 @@ pub(super) struct Model<A: TestApp> {
     /// By number. A block isn't here during a write, and never again after an unknown outcome.
     pub(super) known: RefCell<BTreeMap<u32, Known>>,
     pub(super) ignores_codecs: Cell<bool>,
+    /// Whether the files of listed blocks may have been adopted by multihash.
+    pub(super) has_adopted_multihashes: Cell<bool>,
 }
 
 #[derive(Clone, Copy)]
@@ -47,12 +49,22 @@ impl Known {
 
 impl<A: TestApp> Model<A> {
     pub(super) fn new() -> Self {
-        Self { nodes: RefCell::default(), known: RefCell::default(), ignores_codecs: Cell::new(false) }
+        Self {
+            nodes: RefCell::default(),
+            known: RefCell::default(),
+            ignores_codecs: Cell::new(false),
+            has_adopted_multihashes: Cell::new(false),
+        }
     }
 
     /// Whether the group has `block` for a caller that uses its CID number `name`.
     pub(super) fn finds(&self, block: &Known, name: usize) -> bool {
         block.is_present[name] || self.ignores_codecs.get() && block.is_present.contains(&true)
+    }
+
+    /// Whether an adoption may let the CID number `name` find `block`, although only its other CID is listed.
+    fn may_find_adopted(&self, block: &Known, name: usize) -> bool {
+        self.has_adopted_multihashes.get() && !self.finds(block, name) && block.is_present.contains(&true)
     }
 
     /// Records the outcome for a block that has only its first CID.
@@ -93,7 +105,8 @@ impl Client {
                 if let Ok(read) = node.read(|app| app.cid_blocks().get(&cid)).await
                     && let Ok(bytes) = in_time(read).await
                 {
-                    assert_eq!(bytes, was_present.then(|| data(number)), "block {number}");
+                    let is_found = was_present || bytes.is_some() && model.may_find_adopted(&block, name);
+                    assert_eq!(bytes, is_found.then(|| data(number)), "block {number}");
                 }
                 continue;
             }
@@ -102,8 +115,9 @@ impl Client {
             model.known.borrow_mut().remove(&number);
             match soon(node.append_entry(A::command(command))).await.map(|reply| A::has_changed(&reply)) {
                 Ok(has_changed) => {
-                    assert_eq!(has_changed, is_put != was_present, "block {number}");
-                    if has_changed {
+                    let may_be_adopted = model.may_find_adopted(&block, name);
+                    assert!(may_be_adopted || has_changed == (is_put != was_present), "block {number}");
+                    if has_changed || may_be_adopted {
                         block.is_present[name] = is_put;
                     }
                     if !is_put && model.ignores_codecs.get() {

@@ -25,7 +25,10 @@ pub(super) enum Call {
     /// It takes effect once at any later time, or never.
     Unknown(Change),
     /// The read's CID finds the block if one of `through` holds it.
-    Read { through: Holders, is_found: bool },
+    Read {
+        through: Holders,
+        is_found: bool,
+    },
 }
 
 /// A call, with the places of its start and its end among those of all calls.

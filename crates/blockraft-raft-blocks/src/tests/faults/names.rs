@@ -47,7 +47,10 @@ impl<const COUNTS_USES: bool> StateLogic for Names<COUNTS_USES> {
         let name = match command {
             NameCommand::Upload(name) => name,
             NameCommand::Put => return blocks.into_iter().for_each(|block| _ = transaction.put_block(block)),
-            NameCommand::Delete(number) => return _ = transaction.delete_block(&cid(number)),
+            NameCommand::Delete(number) => {
+                transaction.delete_block(&cid(number));
+                return;
+            }
         };
         transaction.insert(name_key(name), blocks.iter().flat_map(|block| block.cid().to_bytes()).collect::<Vec<u8>>());
         for block in blocks {
@@ -107,7 +110,14 @@ impl Uploader {
             // A member that lags or has just restarted must not have a name without its blocks either.
             let _unless_stopped = node.read_stale(check_names).await;
             let numbers = [(); 2].map(|()| FIRST_NUMBER + self.next_name + self.chance.random_range(0..6));
-            if soon(node.execute_with(NameCommand::Upload(self.next_name), numbers.map(|number| (cid(number), data(number))))).await.is_ok()
+            if soon(
+                node.execute_with(
+                    NameCommand::Upload(self.next_name),
+                    numbers.map(|number| (cid(number), data(number))),
+                ),
+            )
+            .await
+            .is_ok()
             {
                 self.acknowledged = Some(self.next_name);
             }

@@ -158,7 +158,7 @@ impl<'a, A: TestApp> Nemesis<'a, A> {
                 pass(self.chance.random_range(0..2 * REQUEST_TIMEOUT.as_millis() as u64)).await;
                 self.group.traffic.lock().deaf = None;
             }
-            Fault::Shutdown => self.shut_down_during_call(id).await,
+            Fault::Shutdown => self.group.shut_down(id).await,
             Fault::FailedSyncInRefill => {
                 self.destroy(Fault::EmptiedStore, id).await;
                 // The refill begins after the save that ends the check.

@@ -128,7 +128,7 @@ impl<A: TestApp> Nemesis<'_, A> {
         panic!("the adoption never succeeds");
     }
 
-    /// A tidy store has only the files of listed and of deleted blocks, so adopting them all changes nothing.
+    /// A tidy store has only the files of listed and of deleted blocks, so adopting them all lists no further block.
     async fn adopt_again(&mut self, id: u64) {
         for attempt in 0..ATTEMPTS_MAX {
             if 0 < attempt && self.chance.random() {
@@ -137,6 +137,9 @@ impl<A: TestApp> Nemesis<'_, A> {
             self.prepare_attempt(attempt).await;
             let mut files = self.group.store(id).blocks();
             files.retain(|_, _| !self.untidy.contains(&id));
+            if self.group.store(id).0.lock().is_by_multihash {
+                self.model.has_adopted_multihashes.set(true);
+            }
             if succeeds(async { self.group[id].adopt(files.into_keys().map(Ok)).await.map(drop) }).await {
                 return;
             }
