@@ -234,6 +234,8 @@ pub enum LogEvent<'a> {
         /// The last dropped entry.
         through: LogIndex,
     },
+    /// An entry can't be read. The log can drop it only once a flush of the state machine has passed it, so don't put that off.
+    Unreadable(LogIndex),
     /// The leader can't send the entries that the local log lacks. Get a snapshot, from any member, and report the
     /// snapshot with [`GateChanges::snapshot`]. Repeated with every heartbeat until the log covers the offer.
     SnapshotWanted(SnapshotOffer),

@@ -93,6 +93,10 @@ impl<B: Backend> Replica<B> {
             sample = keys(Set::Missing).take(SAMPLE_BLOCKS).collect::<io::Result<_>>()?;
         }
         let found = self.wait(self.store.has_many(&parse_all::<B>(&sample)?));
+        if sample.is_empty() && self.wait(self.store.has_any()) == Some(true) {
+            // Nothing shows that this is the store that was empty, or whose files were given up.
+            self.change_record(|record| record.may_delete_untracked = false)?;
+        }
         if sample.is_empty() || found.is_ok_and(|found| found.contains(&true)) {
             return self.claim();
         }

@@ -28,7 +28,8 @@
 //!
 //! # The states of a copy
 //!
-//! The replicated state is the *list* of blocks. A member *saves* that state from time to time, and compacts its log up to there.
+//! The replicated state is the *list* of blocks. A block stays listed while [`BlockNode`] or a [`StateLogic`] has a
+//! [hold](BlockNode#holds) on it. A member *saves* that state from time to time, and compacts its log up to there.
 //! One state machine without I/O tracks what the member itself has of each block:
 //!
 //! | state | listed | meaning | what makes it durable | next |
@@ -38,7 +39,9 @@
 //! | **missing** | yes | The member has no copy that it trusts: the block came with a list or an adoption, or its copy is damaged or unreadable. | nothing | repaired, once a copy in the store is verified or a peer's is stored; held, after a put |
 //! | **lost** | yes | It is missing, and every member has denied having a copy. | nothing | as for missing |
 //! | **repaired** | yes | The store has a verified copy that no log entry protects. | nothing | stored, after a flush |
-//! | **deleted** | no | A delete was applied, and the file may still exist. | | gone, once the file is deleted; held or missing, if it is listed again |
+//! | **deleted** | no | A delete has released the last hold, and the file may still exist. | | gone, once the file is deleted; held or missing, if it is listed again |
+//!
+//! On this page, *held* names that state, and not a caller's hold.
 //!
 //! Any other file in the store is *untracked*. `delete_untracked` is refused unless the store was empty when the member got it,
 //! or the caller has given such files up.
@@ -92,6 +95,7 @@
 //! # Limits
 //!
 //! Blocks pass through the log, so a block and its CID must fit into [`COMMAND_BYTES_MAX`](blockraft_raft::COMMAND_BYTES_MAX).
+//! A store states its own limits in [`CidStore::check_block`].
 //!
 //! Commands wait while more than 16 MiB or 8,192 held blocks wait for a slow store. They don't wait for a full one, so that deletes
 //! get through. A member stops if it holds more than 1 GiB, or four times `max_log_bytes` if that is more. The full store of a voter

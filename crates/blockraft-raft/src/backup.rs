@@ -48,7 +48,8 @@ impl<A: App> RaftNode<A> {
     ///
     /// # Errors
     /// As [`read`](Self::read), also if the member stops before the backup is complete. [`ErrorKind::Invalid`] if `path` is
-    /// within the data of a member, and [`ErrorKind::Failed`] if the file can't be written. The member keeps running then.
+    /// within the data of a member. [`ErrorKind::StorageFull`] if the file doesn't fit, and [`ErrorKind::Failed`] if it can't
+    /// be written for another reason. The member keeps running then.
     #[doc(alias = "export_snapshot", alias = "snapshot_save")]
     pub async fn backup(&self, path: impl Into<PathBuf>) -> Result<LogIndex, Error> {
         self.back_up(path.into(), Content::All).await

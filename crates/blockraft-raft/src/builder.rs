@@ -84,8 +84,8 @@ impl<A: App> Builder<A> {
     /// Members on empty storages bootstrap a group once all of them are up and list the same ids. If a listed member has a
     /// group already, this member waits for [`RaftNode::add_member`]. Afterwards the list only gives addresses.
     ///
-    /// Members that have lost their directories look like new ones, so pass [`bootstrap_if(false)`](Self::bootstrap_if) after
-    /// the first start.
+    /// Without a labelled block store, members that have lost their directories look like new ones. So pass
+    /// [`bootstrap_if(false)`](Self::bootstrap_if) after the first start.
     #[doc(alias = "peers")]
     pub fn members(mut self, list: impl AsRef<str>) -> Self {
         self.members.extend([list.as_ref(), ","]);

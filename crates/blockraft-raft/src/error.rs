@@ -29,7 +29,7 @@ pub enum ErrorKind {
     Unknown,
     /// The command has more than [`COMMAND_BYTES_MAX`](crate::COMMAND_BYTES_MAX) bytes.
     TooLarge,
-    /// The request or an option is wrong.
+    /// The request or an option is wrong, or the block store rejects the block.
     Invalid,
     /// The member was shut down.
     Stopped,
@@ -49,7 +49,8 @@ pub enum ErrorKind {
     Unsupported,
     /// Another call changed the voters during [`set_voters`](crate::RaftNode::set_voters). A repetition would override it.
     Conflict,
-    /// The block store of this member or of a voter is full. Reads and deletes still work, and puts do once there is space.
+    /// The block store of this member or of a voter is full, or the volume of its block list nearly is. Reads and removals still
+    /// work. Puts and commands that enlarge the state do once there is space.
     ///
     /// A start, a snapshot or a backup also fails with this kind if the disk is full, and a member stops with it if it can't
     /// write its log. Free some space, and repeat the call or start the member again.

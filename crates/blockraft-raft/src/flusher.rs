@@ -95,7 +95,8 @@ impl<A: App> Flusher<A> {
     /// A failure harms nothing, because the log keeps all entries after the old snapshot.
     pub(crate) fn snapshot_if_due(&self) -> Anchor {
         let mut stored = self.stored.lock();
-        let interval = stored.interval.min(self.log_limit.bytes() / 4);
+        let is_urgent = self.log_limit.must_pass(stored.anchor.position.index);
+        let interval = if is_urgent { 1 } else { stored.interval.min(self.log_limit.bytes() / 4) };
         let is_due = !core::mem::take(&mut stored.is_unreported)
             && stored.applied_bytes + interval <= self.applied_bytes.load(Ordering::Relaxed)
             && stored.failure.is_none_or(|(at, pause)| pause <= at.elapsed());

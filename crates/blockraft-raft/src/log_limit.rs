@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use blockraft_driver::DriverStatus;
-use blockraft_types::NodeId;
+use blockraft_types::{LogIndex, NodeId};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::sleep;
@@ -21,6 +21,8 @@ pub(crate) struct LogLimit {
     configured: u64,
     inputs: Mutex<Inputs>,
     bytes: AtomicU64,
+    /// The newest entry that couldn't be read.
+    unreadable: Mutex<Option<LogIndex>>,
 }
 
 #[derive(Debug, Default)]
@@ -36,11 +38,21 @@ struct Inputs {
 
 impl LogLimit {
     pub(crate) fn new(configured: u64) -> Self {
-        Self { configured, inputs: Mutex::default(), bytes: AtomicU64::new(configured) }
+        Self { configured, inputs: Mutex::default(), bytes: AtomicU64::new(configured), unreadable: Mutex::default() }
     }
 
     pub(crate) fn bytes(&self) -> u64 {
         self.bytes.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn note_unreadable(&self, index: LogIndex) {
+        let mut newest = self.unreadable.lock();
+        *newest = Some(index).max(*newest);
+    }
+
+    /// Whether the log must drop entries after `index`, whatever its size.
+    pub(crate) fn must_pass(&self, index: LogIndex) -> bool {
+        self.unreadable.lock().is_some_and(|unreadable| unreadable >= index)
     }
 
     /// Records the size of the snapshot for `peer`; `None` at the end of the transfer.

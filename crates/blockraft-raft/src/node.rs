@@ -132,7 +132,8 @@ impl<A: App> RaftNode<A> {
     /// it covers. The log is compacted up to that entry shortly afterwards.
     ///
     /// # Errors
-    /// [`ErrorKind::Failed`] with the cause, or as [`read_stale`](Self::read_stale). Only a failed sync stops the member.
+    /// [`ErrorKind::StorageFull`] or [`ErrorKind::Failed`] with the cause, or as [`read_stale`](Self::read_stale). Only a failed
+    /// sync stops the member.
     #[doc(alias = "trigger_snapshot", alias = "compact")]
     pub async fn snapshot(&self) -> Result<LogIndex, Error> {
         let running = self.in_time(self.0.shared.running()).await?;

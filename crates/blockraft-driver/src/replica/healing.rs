@@ -8,7 +8,7 @@ use blockraft_log::Anchor;
 use blockraft_types::LogIndex;
 
 use crate::effect::{Alarm, Effect};
-use crate::gate::AppendGate;
+use crate::gate::{AppendGate, LogEvent};
 use crate::replica::Replica;
 
 impl<G: AppendGate> Replica<G> {
@@ -18,6 +18,7 @@ impl<G: AppendGate> Replica<G> {
 
     /// Notes that the entry at `index` can't be read. Returns whether an alarm is due.
     pub(super) fn note_damage(&mut self, index: LogIndex, error: &str) -> bool {
+        self.gate.observe(LogEvent::Unreadable(index));
         // A compaction or a snapshot may have overtaken the read.
         index > self.compaction.anchor() && self.damage.add(self.tick, index, error.to_owned())
     }

@@ -185,6 +185,16 @@ pub(super) async fn the_files_of_a_replaced_store_stay_until_they_are_given_up()
     }
 }
 
+#[tokio::test(start_paused = true)]
+pub(super) async fn a_store_that_is_mounted_after_the_first_start_keeps_its_files() {
+    let mut group = Group::of(1, 0).await;
+    group.shut_down(1).await;
+    group.store(1).replace(with([7]).1.blocks());
+    group.start(1).await;
+    assert_says(&reclaim(&group, 1).await.unwrap_err(), "never listed");
+    group.store(1).assert_holds([7]);
+}
+
 #[tokio::test]
 pub(super) async fn a_single_node_bootstraps_beside_unlabelled_blocks_only_on_request() {
     let mut group = Group { directory: Some(TempDir::new().unwrap()), ..Group::planned(1) };
@@ -192,4 +202,11 @@ pub(super) async fn a_single_node_bootstraps_beside_unlabelled_blocks_only_on_re
     assert_says(&start(&mut group, 1, |builder| builder).await.unwrap_err(), "its block store isn't empty");
     start(&mut group, 1, Builder::bootstrap).await.unwrap();
     group.shut_down(1).await;
+}
+
+#[cfg(seeded_bugs)]
+#[test]
+fn trust_in_a_late_store_is_caught() {
+    crate::planted::choose(Some("LateStoreIsGarbage"));
+    assert!(std::panic::catch_unwind(a_store_that_is_mounted_after_the_first_start_keeps_its_files).is_err());
 }

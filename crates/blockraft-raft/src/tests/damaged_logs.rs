@@ -59,6 +59,26 @@ async fn a_leader_that_cannot_read_an_entry_hands_over_and_drops_the_entry() {
 }
 
 #[tokio::test(start_paused = true)]
+pub(super) async fn a_member_with_a_large_snapshot_drops_the_entry_without_further_writes() {
+    let mut group = Group::planned(3);
+    group.config = RaftConfig::default();
+    let mut group = group.started().await;
+    group.host(1).lock().snapshot_padding = 24 << 20;
+    group[1].snapshot().await.unwrap();
+    group.host(1).lock().snapshot_padding = 0;
+    group[1].transfer_leadership(NodeId(1)).await.unwrap();
+    group.check().await;
+    group.shut_down(3).await;
+    let first = last_index(&group, 1).next();
+    evict_from_memory(&group).await;
+    group.storages[&1].log_disk().damage(first);
+    group.start(3).await.unwrap();
+    group.check().await;
+    pass(60_000).await;
+    assert!(!is_damaged(&group, 1));
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_leader_without_a_successor_sends_a_snapshot() {
     let (mut group, first) = with_absent_member(planned()).await;
     (3..8).for_each(|offset| group.storages[&1].log_disk().damage(first.plus(offset)));
@@ -196,4 +216,11 @@ fn each_mutation_of_a_rule_for_damaged_logs_is_caught() {
         blockraft_driver::planted::choose(Some(mutation));
         assert!(std::panic::catch_unwind(test).is_err(), "nothing catches {mutation}");
     }
+}
+
+#[cfg(seeded_bugs)]
+#[test]
+fn a_snapshot_that_ignores_damage_is_caught() {
+    crate::planted::choose(Some("LargeSnapshotKeepsDamage"));
+    assert!(std::panic::catch_unwind(a_member_with_a_large_snapshot_drops_the_entry_without_further_writes).is_err());
 }

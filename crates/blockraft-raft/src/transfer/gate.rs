@@ -68,6 +68,7 @@ impl AppendGate for Gate {
                 *self.0.compaction_wanted.lock() = None;
                 self.0.judged.notify_one();
             }
+            LogEvent::Unreadable(index) => self.0.log_limit.note_unreadable(index),
             LogEvent::SnapshotUnneeded(_) => self.0.judged.notify_one(),
             // A new leader tries for itself.
             LogEvent::Leader { leader, .. } if leader == Some(self.1) => *self.0.export_trouble.lock() = None,
