@@ -69,6 +69,12 @@ pub enum OpenError {
         /// The place.
         path: PathBuf,
     },
+    /// The table has a version record, but that record is garbled.
+    #[error("the version record of the catalog's table at {path} is damaged")]
+    VersionRecordDamaged {
+        /// The place.
+        path: PathBuf,
+    },
     /// Another release wrote the table, in a version that this release can't read.
     #[error("{path} holds a catalog's table of version {found}, only version {supported} is supported")]
     Version {
@@ -144,6 +150,7 @@ pub(crate) fn open(path: &Path, options: &RocksTableOptions, open_files_max: u32
     match record.as_deref().and_then(version_of) {
         Some(VERSION) => Ok(table.behind(KEY_PREFIX)),
         Some(found) => Err(OpenError::Version { path: path.into(), found, supported: VERSION }),
+        None if record.is_some() => Err(OpenError::VersionRecordDamaged { path: path.into() }),
         None => Err(OpenError::Foreign { path: path.into() }),
     }
 }

@@ -103,10 +103,10 @@ fn a_newer_release_is_named_by_its_version() {
 }
 
 #[test]
-fn a_torn_version_record_is_foreign() {
+fn a_torn_version_record_is_damage() {
     let place = tempfile::tempdir().unwrap();
     foreign(place.path(), b"\x00version", b"blockraft catalog table \x01\x00");
-    assert!(matches!(RocksTable::open(place.path(), &OPTIONS), Err(OpenError::Foreign { .. })));
+    assert!(matches!(RocksTable::open(place.path(), &OPTIONS), Err(OpenError::VersionRecordDamaged { .. })));
 }
 
 #[test]

@@ -184,7 +184,9 @@ fn open_watched(
     health: &Arc<Health>,
 ) -> Result<TableAndLog, anyhow::Error> {
     let table = open_table(directory, files, room).inspect_err(|error| match error.downcast_ref() {
-        Some(TableError::Missing { .. } | TableError::Foreign { .. }) => health.condemn(),
+        Some(TableError::Missing { .. } | TableError::Foreign { .. } | TableError::VersionRecordDamaged { .. }) => {
+            health.condemn();
+        }
         Some(TableError::Damaged { source, .. } | TableError::Failed { source, .. }) => {
             health.note(&source.clone().into());
         }
