@@ -158,11 +158,13 @@ impl Ourselves {
         Ok(())
     }
 
-    /// Tells the policy how the peer judged our identity. The peer's own identity was proved during the TLS handshake.
+    /// Tells the policy how the peer judged our identity. The peer's own identity was proved during the TLS handshake, unless
+    /// its key is revoked.
     fn hear_judgement(&self, connection: &Connection, refusal: Option<Refusal>) {
         if let Some(reason) = refusal.and_then(Refusal::identity)
             && let Ok(Subject::Node { cluster, node, incarnation }) = subject(connection)
             && cluster == self.cluster
+            && key(connection).is_ok_and(|key| self.lost_keys.check(&key).is_ok())
             && (reason != IdentityRefusal::Removed || self.policy.heeds_removal_by(node, incarnation))
         {
             self.policy.refused_by(node, reason);

@@ -484,6 +484,31 @@ async fn who_is_refused_by_policy_hears_by_whom_and_why() {
 }
 
 #[tokio::test]
+async fn a_node_with_a_revoked_key_fences_nobody() {
+    let cluster = Cluster::new();
+    let credentials = cluster.credentials(peer(1, 1));
+    let (reports, mut refusals) = tokio::sync::mpsc::unbounded_channel();
+    let member = start(QuicConfig { policy: Arc::new(Listens(reports)), ..cluster.config(peer(2, 1)) });
+    member.transport.refuse_keys([key(&credentials)].into());
+    let policy = Arc::new(Knows { node: NodeId(3), incarnation: peer(3, 1).incarnation, removed: NodeId(2) });
+    let revoked = start(QuicConfig { credentials, policy, ..cluster.config(peer(1, 1)) });
+    member.dial(&revoked, 1);
+    revoked.refuses(Refusal::Removed).await;
+    let reason = failure(&member, 1).await;
+    assert!(refusals.try_recv().is_err(), "{reason}");
+
+    member.transport.refuse_keys([].into());
+    assert_eq!(soon("a refusal", refusals.recv()).await, Some((NodeId(1), IdentityRefusal::Removed)));
+}
+
+#[cfg(seeded_bugs)]
+#[test]
+fn a_revoked_key_that_fences_is_caught() {
+    crate::planted::choose(Some("RevokedKeyFences"));
+    assert!(std::panic::catch_unwind(a_node_with_a_revoked_key_fences_nobody).is_err());
+}
+
+#[tokio::test]
 async fn policy_is_asked_by_the_dialler_too() {
     let cluster = Cluster::new();
     let mut config = cluster.config(peer(1, 1));
