@@ -9,9 +9,9 @@
 
 pub(crate) mod outcome;
 
-use core::sync::atomic::Ordering;
+use core::sync::atomic::{AtomicUsize, Ordering};
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use blockraft_raft::{Error, RaftNode};
 use cid::Cid;
@@ -31,6 +31,7 @@ use crate::log_entries::{append, in_entries};
 use crate::recent_deletes::RecentDeletes;
 use crate::replica::Replica;
 use crate::rows::Set;
+use crate::threads::stopped;
 
 pub(crate) async fn adopt<A: BlockApp>(
     node: &RaftNode<A>,
@@ -49,7 +50,9 @@ pub(crate) async fn adopt<A: BlockApp>(
 /// A call of `adopt`, until it has listed its blocks.
 struct Adoption<'a, A: BlockApp> {
     node: &'a RaftNode<A>,
-    replica: Arc<Replica<CidBackend<A::Store>>>,
+    /// Weak, so that a call that nobody polls doesn't keep the store of a stopped member open.
+    replica: Weak<Replica<CidBackend<A::Store>>>,
+    adoptions: Arc<AtomicUsize>,
     skipped: &'a Skipped,
 }
 
@@ -74,10 +77,26 @@ enum Scope {
 
 impl<'a, A: BlockApp> Adoption<'a, A> {
     async fn begin(node: &'a RaftNode<A>, skipped: &'a Skipped) -> Result<Self, BlockError> {
-        let replica =
-            node.read(|app| check_durable(app.cid_blocks()).map(|()| Arc::clone(&app.cid_blocks().0))).await??;
-        replica.adoptions.fetch_add(1, Ordering::Relaxed);
-        Ok(Self { node, replica, skipped })
+        let parts = |app: &A| {
+            let blocks = app.cid_blocks();
+            check_durable(blocks).map(|()| (Arc::downgrade(&blocks.0.0), Arc::clone(&blocks.0.adoptions)))
+        };
+        let (replica, adoptions) = node.read(parts).await??;
+        adoptions.fetch_add(1, Ordering::Relaxed);
+        Ok(Self { node, replica, adoptions, skipped })
+    }
+
+    /// The result must not be kept across an `await`.
+    fn replica(&self) -> io::Result<Arc<Replica<CidBackend<A::Store>>>> {
+        self.replica.upgrade().ok_or_else(stopped)
+    }
+
+    async fn spawn<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Replica<CidBackend<A::Store>>) -> io::Result<T> + Send + 'static,
+    ) -> io::Result<T> {
+        let result = self.replica()?.spawn(work);
+        result.await
     }
 
     /// Returns the number of new blocks. `delete_untracked` is refused until a call has got through without skipping any.
@@ -85,7 +104,7 @@ impl<'a, A: BlockApp> Adoption<'a, A> {
         let mut listing = listing.peekable();
         let mut added = 0;
         if listing.peek().is_some() {
-            self.replica.spawn(|replica| replica.change_record(|record| record.is_adopting = true)).await?;
+            self.spawn(|replica| replica.change_record(|record| record.is_adopting = true)).await?;
             let start = self.start_mark().await?;
             let commands = self.skipped.without_errors(listing).map(|cid| Ok(CidCommand::adopt(cid, Some(start))));
             let cids_of = |entry: Vec<CidCommand<A::Store>>| Vec::from_iter(entry.iter().map(|command| command.cid));
@@ -95,7 +114,7 @@ impl<'a, A: BlockApp> Adoption<'a, A> {
             let finish = |replica: &Replica<CidBackend<A::Store>>| {
                 replica.change_record(|record| record.is_adopting &= 1 < replica.adoptions.load(Ordering::Relaxed))
             };
-            self.replica.spawn(finish).await?;
+            self.spawn(finish).await?;
         }
         Ok(added)
     }
@@ -123,7 +142,7 @@ impl<'a, A: BlockApp> Adoption<'a, A> {
             let (mark, new) = self.unsettled(cids, start).await?;
             let present = self.present(new).await?;
             if present.iter().any(|(_, scope)| *scope == Scope::Multihash) {
-                check_multihash_support(self.replica.copies.read().list().rules())?;
+                check_multihash_support(self.replica()?.copies.read().list().rules())?;
             }
             let commands = present.iter().map(|(cid, scope)| match scope {
                 Scope::Cid => CidCommand::adopt(*cid, Some(mark)),
@@ -160,11 +179,13 @@ impl<'a, A: BlockApp> Adoption<'a, A> {
         check_hash_function::<A::Store>(&cid).map_err(|error| invalid(format!("block {cid}: {error}")))?;
         // A store may block instead of yielding.
         yield_now().await;
-        let bytes = self.replica.store.read(&cid).await.map_err(|error| about(&cid, &error))?;
-        let bytes = bytes.unwrap_or_default();
-        self.replica.store.check_block(&cid, &bytes)?;
-        let length = bytes.len();
-        if BLOCK_BYTES_MAX < length {
+        let read = self.replica()?.read_until_closed(move |replica| async move {
+            let bytes = replica.store.read(&cid).await.map_err(|error| about(&cid, &error))?;
+            let bytes = bytes.unwrap_or_default();
+            replica.store.check_block(&cid, &bytes).map(|()| Some(bytes.len()))
+        });
+        let length = read.await?.unwrap_or_default();
+        if length > BLOCK_BYTES_MAX {
             return Err(invalid(format!(
                 "block {cid} has {length} bytes, and members can send at most {BLOCK_BYTES_MAX}"
             )));
@@ -179,14 +200,14 @@ impl<'a, A: BlockApp> Adoption<'a, A> {
             let each = blocks.into_iter().zip(found);
             Ok(Vec::from_iter(each.map(|((cid, standing), found)| check_present(replica, cid, standing, found))))
         };
-        let results = self.replica.spawn(check).await?;
+        let results = self.spawn(check).await?;
         Ok(results.into_iter().filter_map(|result| result.map_err(|why| self.skipped.add(why)).ok()?).collect())
     }
 }
 
 impl<A: BlockApp> Drop for Adoption<'_, A> {
     fn drop(&mut self) {
-        self.replica.adoptions.fetch_sub(1, Ordering::Relaxed);
+        self.adoptions.fetch_sub(1, Ordering::Relaxed);
     }
 }
 

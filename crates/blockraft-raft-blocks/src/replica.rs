@@ -49,7 +49,7 @@ pub(crate) struct Replica<B: Backend> {
     /// The open requests for blocks, by peer.
     pub(crate) requests: Mutex<BTreeMap<NodeId, usize>>,
     /// The calls of `adopt` that are listing blocks.
-    pub(crate) adoptions: AtomicUsize,
+    pub(crate) adoptions: Arc<AtomicUsize>,
 }
 
 impl<B: Backend> Replica<B> {
@@ -76,7 +76,7 @@ impl<B: Backend> Replica<B> {
             failure: OnceLock::new(),
             is_database: AtomicBool::new(false),
             requests: Mutex::default(),
-            adoptions: AtomicUsize::new(0),
+            adoptions: Arc::default(),
         })
     }
 

@@ -194,7 +194,7 @@ impl Drop for WakeOnDrop {
 }
 
 /// [`BlockError`](crate::BlockError) unwraps it.
-fn stopped() -> io::Error {
+pub(crate) fn stopped() -> io::Error {
     io::Error::other(Error::stopped())
 }
 
