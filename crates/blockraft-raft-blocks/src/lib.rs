@@ -44,7 +44,8 @@
 //! On this page, *held* names that state, and not a caller's hold.
 //!
 //! Any other file in the store is *untracked*. `delete_untracked` is refused unless the store was empty when the member got it,
-//! or the caller has given such files up.
+//! or the caller has given such files up. Until then, a catch-up also leaves the files of puts that its list lacks. A put makes a
+//! file with the same bytes a tracked one, so a later delete of that block erases it.
 //!
 //! **A file is deleted** in three cases only:
 //!

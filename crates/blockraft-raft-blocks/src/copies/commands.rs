@@ -193,6 +193,10 @@ impl<B: Backend> Copies<B> {
                 if let Some(alias) = self.list.first_alias(Set::Listed, key)? {
                     self.hold(&alias, block)?;
                 }
+                // The put may be uncommitted, and the file may be older than the put.
+                if self.ownership.record.protects_untracked() {
+                    return Ok(());
+                }
                 self.restore_deleted(key).map(|()| self.removals.request_scan())
             }
         }

@@ -8,7 +8,7 @@ use tempfile::TempDir;
 use crate::calls::BlockNode;
 use crate::tests::cids::with;
 use crate::tests::group::{Group, assert_says, pass, soon};
-use crate::tests::store::{Cids, Store, cid, data};
+use crate::tests::store::{Cids, Store, cid, data, put};
 
 /// A running group with labelled stores, which have the blocks 0 to 2.
 async fn labelled(size: u64) -> Group {
@@ -193,6 +193,22 @@ pub(super) async fn a_store_that_is_mounted_after_the_first_start_keeps_its_file
     group.start(1).await;
     assert_says(&reclaim(&group, 1).await.unwrap_err(), "never listed");
     group.store(1).assert_holds([7]);
+}
+
+#[tokio::test(start_paused = true)]
+pub(super) async fn an_uncommitted_put_in_a_replaced_log_erases_no_file_until_it_is_given_up() {
+    for mut group in Group::of_both_kinds(1) {
+        group.store(1).replace(with([7]).1.blocks());
+        let mut group = group.started(1).await;
+        let salvage = |blocks: &Cids| blocks.0.salvage(&put(7)).and_then(|()| blocks.0.finish_salvage());
+        group[1].read(salvage).await.unwrap().unwrap();
+        pass(5_000).await;
+        group.store(1).assert_holds([0, 7]);
+
+        give_up(&group, 1).await;
+        group[1].read(salvage).await.unwrap().unwrap();
+        group.until_holds(1, [0]).await;
+    }
 }
 
 #[tokio::test]

@@ -45,6 +45,11 @@ impl Record {
         format!("{LABEL_START}{} member {} claim {}{mark}", member.group, member.member, self.claims + 1)
     }
 
+    /// Whether an untracked file may be the only copy of a block that the caller wants.
+    pub(crate) const fn protects_untracked(&self) -> bool {
+        self.is_adopting || !self.may_delete_untracked
+    }
+
     /// The store isn't the one that the member has claimed, so it may have any files.
     pub(crate) const fn note_unrecognised_store(&mut self) {
         self.has_run_unrecognised = true;
