@@ -34,7 +34,7 @@ pub(crate) fn read(snapshot: &mut SnapshotReader<'_>) -> impl Iterator<Item = io
 }
 
 /// Bytes that are serialised as a whole.
-struct Buffer(Vec<u8>);
+pub(crate) struct Buffer(Vec<u8>);
 
 impl Serialize for Buffer {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {

@@ -3,13 +3,16 @@
 use std::sync::Arc;
 
 use blockraft_blocks::MemoryStore;
-use blockraft_raft::{App, Snapshot, SnapshotPurpose, SnapshotReader};
+use blockraft_raft::{App, Snapshot, SnapshotPurpose, SnapshotReader, StoredType};
 use blockraft_table::{KeyRange, MemoryTable, Table};
 
 use crate::blocks::Blocks;
 use crate::command::Command::{Delete, Put};
 use crate::copies::Record;
-use crate::state::StateCommand;
+use crate::holds::{HoldRules, Holds};
+use crate::key::Key;
+use crate::snapshot::entries::Buffer;
+use crate::state::{StateCommand, StateReply};
 use crate::tests::cids::{encode, with};
 use crate::tests::group::{Group, assert_says};
 use crate::tests::state::{block, bytes, hash, restore};
@@ -18,6 +21,19 @@ use crate::tests::store::{Change, Cids, Store, cid, delete, put};
 /// A length of 36, version 1, dag-cbor and the multihash.
 fn key(number: u32) -> Vec<u8> {
     [&[36, 1, 0x71], hash(number).as_bytes()].concat()
+}
+
+#[test]
+fn the_type_check_reaches_all_parts_of_the_stored_types() {
+    let unchecked = [
+        StoredType::unchecked_parts::<Option<(Key, Holds)>>(),
+        StoredType::unchecked_parts::<HoldRules>(),
+        StoredType::unchecked_parts::<Option<(Buffer, Buffer)>>(),
+        StoredType::unchecked_parts::<Change>(),
+        StoredType::unchecked_parts::<StateCommand<u8, Store>>(),
+        StoredType::unchecked_parts::<StateReply<u8>>(),
+    ];
+    assert!(unchecked.iter().all(Vec::is_empty), "{unchecked:?}");
 }
 
 #[test]

@@ -35,6 +35,12 @@ impl StoredType {
         Self { name: name.to_owned(), shape }
     }
 
+    /// The parts of `T` that the check can't reach, and would log.
+    #[must_use]
+    pub fn unchecked_parts<T: DeserializeOwned>() -> Vec<String> {
+        shape_of::<T>().unknown_parts("")
+    }
+
     /// A description that matches every type.
     pub(super) fn untraced<T>() -> Self {
         Self { name: type_name::<T>().to_owned(), shape: Shape::default() }

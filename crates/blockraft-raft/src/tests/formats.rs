@@ -101,6 +101,7 @@ fn all_formats_have_their_golden_bytes() {
         ),
         ("types", Message::Types(schema.types()).encode()),
         ("snapshot-types", Message::SnapshotTypes(described).encode()),
+        ("volume", Message::Volume { is_full: true }.encode()),
     ] {
         writeln!(text, "{name} {bytes:x}").unwrap();
     }
