@@ -105,10 +105,6 @@ impl<B: Backend> ExternalStore for External<B> {
         self.replica().ok()?.snapshot_for(purpose)
     }
 
-    fn enter_protocol_2(&self) -> io::Result<()> {
-        self.replica()?.copies.write().record_holds().map_err(needs_restart)
-    }
-
     fn accept(&self) -> io::Result<()> {
         self.replica()?.offload(Replica::claim)
     }

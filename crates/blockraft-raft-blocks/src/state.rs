@@ -2,7 +2,7 @@
 
 pub(crate) mod calls;
 mod command;
-mod dry_run;
+pub(crate) mod dry_run;
 mod transaction;
 
 use core::fmt;
@@ -187,6 +187,7 @@ impl<L: StateLogic, S: CidStore> App for BlocksWithState<L, S> {
     ) -> io::Result<Vec<Self::Reply>> {
         let commands = Vec::from_iter(commands);
         verify_all(&Vec::from_iter(commands.iter().flat_map(|(_, command)| command.block_commands()).cloned()))?;
+        self.blocks.0.follow_protocol(commands.len()).map_err(needs_restart)?;
         let replies = commands.into_iter().map(|(index, command)| self.execute(index, command));
         let replies = replies.collect::<io::Result<Vec<_>>>().map_err(needs_restart)?;
         self.blocks.0.keep_up(replies.len()).map_err(needs_restart)?;

@@ -16,10 +16,17 @@ impl<B: Backend> Replica<B> {
     pub(crate) fn apply(self: &Arc<Self>, commands: impl Iterator<Item = B::Command>) -> io::Result<Vec<bool>> {
         let commands = Vec::from_iter(commands);
         B::verify_all(&commands)?;
+        self.follow_protocol(commands.len())?;
         let changes = commands.into_iter().map(B::split);
         let replies =
             changes.map(|(key, effect)| self.copies.write().apply(&key, effect)).collect::<io::Result<Vec<_>>>()?;
         self.keep_up(replies.len()).map(|()| replies)
+    }
+
+    /// Precedes a change by `commands`. Holds are recorded from the first command of protocol 2 that reaches the blocks.
+    pub(crate) fn follow_protocol(&self, commands: usize) -> io::Result<()> {
+        let has_holds = commands > 0 && blockraft_raft::applied_protocol() >= 2;
+        if has_holds { self.copies.write().record_holds() } else { Ok(()) }
     }
 
     /// For [`App::apply`](blockraft_raft::App::apply), which can't return an error.

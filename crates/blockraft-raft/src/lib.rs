@@ -72,6 +72,7 @@ mod admission;
 mod announcement;
 mod app;
 mod applied;
+mod applied_protocol;
 mod backup;
 mod batch;
 mod builder;
@@ -132,6 +133,8 @@ pub use blockraft_types::{LogIndex, Membership, NodeId, Position, Role, Term};
 #[doc(hidden)]
 pub use app::BackgroundSync;
 pub use app::{App, Database, RequestTable};
+#[doc(hidden)]
+pub use applied_protocol::{applied_protocol, with_applied_protocol};
 pub use batch::{COMMAND_BYTES_MAX, command_too_large};
 pub use builder::Builder;
 pub use comparison::{Agreement, Comparison};
@@ -139,8 +142,6 @@ pub use error::{Error, ErrorKind};
 pub use external::attachment::{Attachment, NewMember, StoreRecord};
 pub use external::command::{EncodedCommand, OriginalCommand};
 pub use external::data::ExternalData;
-#[doc(hidden)]
-pub use external::lookup::store_of;
 pub use external::peers::Peers;
 pub use external::report::{BlockHealth, StoreReport};
 pub use external::store::{ExternalCommands, ExternalStore, Repairer, SnapshotPurpose, StoreFuture};

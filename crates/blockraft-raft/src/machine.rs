@@ -15,6 +15,7 @@ use tracing::warn;
 use crate::admission::cost::Apply;
 use crate::app::{App, incomplete_batch};
 use crate::applied::Applied;
+use crate::applied_protocol::with_applied_protocol;
 use crate::batch::{self, Header};
 use crate::cancellable::Cancellable;
 use crate::digest::Digests;
@@ -39,7 +40,7 @@ pub(crate) struct Machine<A: App> {
     schema: Arc<Schema>,
     log: Arc<dyn LogReader>,
     external: Option<ExternalData<A, A::Command>>,
-    /// Whether this process has told the store of protocol 2. The switch is part of every later state.
+    /// Whether this process has applied an entry of protocol 2.
     has_entered_protocol_2: AtomicBool,
 }
 
@@ -137,7 +138,6 @@ impl<A: App> Machine<A> {
             // A removal within a snapshot doesn't tell which batches came before it.
             let was_removed = applied.membership.is_removed(self.writes.own.node);
             let (mut commands, mut originals) = (Vec::new(), BTreeMap::new());
-            let mut first_of_protocol_2 = None;
             for Entry { head, body } in entries {
                 index = head.position.index;
                 self.flusher.applied_bytes.fetch_add(body.len() as u64 + ENTRY_BYTES, Ordering::Relaxed);
@@ -151,7 +151,6 @@ impl<A: App> Machine<A> {
                 }
                 if horizon.is_some() && !self.has_entered_protocol_2.load(Ordering::Relaxed) {
                     self.has_entered_protocol_2.store(true, Ordering::Relaxed);
-                    first_of_protocol_2 = Some((commands.len(), index));
                     // This entry may arrive before any status, and release 0.7.0 must not open the resulting state.
                     let _repeated_after_a_status = Identity::raise_protocol(self.flusher.files.as_ref(), 2);
                 }
@@ -178,13 +177,11 @@ impl<A: App> Machine<A> {
                 }
                 Ok::<_, io::Error>(())
             };
-            let (earlier, later) = commands.split_at(first_of_protocol_2.map_or(0, |(place, _)| place));
-            apply(earlier, 0, &mut index)?;
-            if let (Some((_, entry)), Some(store)) = (first_of_protocol_2, &self.flusher.state.store) {
-                index = entry;
-                store.enter_protocol_2()?;
+            let mut start = 0;
+            for run in commands.chunk_by(|one, next| one.protocol() == next.protocol()) {
+                with_applied_protocol(run.first().map_or(1, Encoded::protocol), || apply(run, start, &mut index))?;
+                start += run.len();
             }
-            apply(later, earlier.len(), &mut index)?;
             index = applied.position.index;
             is_removed_now = !was_removed && applied.membership.is_removed(self.writes.own.node);
             app.database().map_or(Ok(()), |database| database.commit(&applied.to_record()?))?;
@@ -290,6 +287,12 @@ struct Encoded<'a> {
     bytes: &'a [u8],
     /// Whether this member proposed it, and so needs the reply.
     is_own: bool,
+}
+
+impl Encoded<'_> {
+    const fn protocol(&self) -> u32 {
+        if self.horizon.is_some() { 2 } else { 1 }
+    }
 }
 
 /// Decodes each command that isn't `decoded` when the application takes it. After a failure, `index` names the last one taken.

@@ -7,7 +7,7 @@ use std::io;
 
 use crate::holds::{HoldRules, Holder, Holds};
 use crate::key::Key;
-use crate::list::List;
+use crate::list::{List, Rules};
 use crate::rows::Set;
 use crate::rows::map::Map;
 use crate::rows::records::{Pairs, scan};
@@ -18,6 +18,30 @@ pub(crate) struct Release {
     pub(crate) was_held: bool,
     /// The keys that nobody holds any longer. The caller must remove them from the list.
     pub(crate) unheld: Vec<Key>,
+}
+
+impl Rules {
+    /// Which of the [`related`](List::related) keys a read of `key` finds.
+    pub(crate) fn find_among(&self, related: Vec<(Key, Holds)>, key: &Key) -> Option<(Key, Holds)> {
+        let is_found = |(listed, holds): &(Key, Holds)| {
+            listed == key || self.ignores_codecs || holds.by_multihash || holds.logic.contains(key.split().0)
+        };
+        related.into_iter().filter(is_found).min_by_key(|(found, _)| found != key)
+    }
+
+    /// What a delete of `key` by `holder` leaves of the `holds` on `listed`, which has the same multihash.
+    pub(crate) fn without(&self, listed: &Key, holds: &Holds, key: &Key, holder: Holder) -> Holds {
+        let mut left = holds.clone();
+        match holder {
+            _ if self.holds.is_none() => left.by_cid = false,
+            Holder::BlockNode => {
+                left.by_cid &= listed != key && !self.ignores_codecs;
+                left.by_multihash = false;
+            }
+            Holder::Logic => left.logic.retain(|prefix| prefix != key.split().0 && !self.ignores_codecs),
+        }
+        left
+    }
 }
 
 impl List {
@@ -45,14 +69,12 @@ impl List {
         if own.is_some() || !self.rules.has_adopted_multihashes() {
             return Ok(own);
         }
-        let mut related = self.related(key)?.into_iter();
-        let found = related.find(|(_, holds)| holds.by_multihash || holds.logic.contains(key.split().0));
-        Ok(found.map(|(listed, _)| listed))
+        Ok(self.rules.find_among(self.related(key)?, key).map(|(listed, _)| listed))
     }
 
     /// Whether a delete of `key` by `holder` would release anything.
     pub(crate) fn is_held(&self, key: &Key, holder: Holder) -> io::Result<bool> {
-        Ok(self.related(key)?.iter().any(|(listed, holds)| self.without(listed, holds, key, holder) != *holds))
+        Ok(self.related(key)?.iter().any(|(listed, holds)| self.rules.without(listed, holds, key, holder) != *holds))
     }
 
     /// The holds on all listed keys that a command for `key` may concern.
@@ -84,7 +106,7 @@ impl List {
     pub(crate) fn release_holds(&mut self, key: &Key, holder: Holder) -> io::Result<Release> {
         let mut release = Release::default();
         for (listed, holds) in self.related(key)? {
-            let left = self.without(&listed, &holds, key, holder);
+            let left = self.rules.without(&listed, &holds, key, holder);
             release.was_held |= left != holds;
             self.change_holds(&listed, &holds, &left)?;
             if left.is_empty() {
@@ -92,20 +114,6 @@ impl List {
             }
         }
         Ok(release)
-    }
-
-    /// What a delete of `key` by `holder` leaves of the `holds` on `listed`, which has the same multihash.
-    fn without(&self, listed: &Key, holds: &Holds, key: &Key, holder: Holder) -> Holds {
-        let mut left = holds.clone();
-        match holder {
-            _ if self.rules.holds.is_none() => left.by_cid = false,
-            Holder::BlockNode => {
-                left.by_cid &= listed != key && !self.rules.ignores_codecs;
-                left.by_multihash = false;
-            }
-            Holder::Logic => left.logic.retain(|prefix| prefix != key.split().0 && !self.rules.ignores_codecs),
-        }
-        left
     }
 
     /// Replaces the holds on a key. One that isn't listed has none.

@@ -1,6 +1,6 @@
 //! Finds out whether a command enlarges the state, by applying it to changes that are then discarded.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io;
 
 use bytes::Bytes;
@@ -8,13 +8,18 @@ use cid::Cid;
 use parking_lot::Mutex;
 
 use crate::backend::Effect;
+use crate::cid_blocks::{CidBlocks, key};
+use crate::cid_store::CidStore;
+use crate::holds::{Holder, Holds};
+use crate::key::Key;
+use crate::list::List;
 use crate::rows::gaps::{Gaps, behind};
 use crate::rows::records::Pairs;
 use crate::state::transaction::Access;
 
 /// A state with changes that it doesn't get.
-pub(super) struct DryRun<'a> {
-    state: &'a dyn Access,
+pub(super) struct DryRun<'a, S: CidStore> {
+    state: &'a CidBlocks<S>,
     changes: Mutex<Changes>,
 }
 
@@ -22,13 +27,14 @@ pub(super) struct DryRun<'a> {
 struct Changes {
     entries: BTreeMap<Vec<u8>, Option<Vec<u8>>>,
     gaps: Gaps,
-    deleted_blocks: BTreeSet<Cid>,
+    /// By listed key. A key without holds has left the list.
+    holds: BTreeMap<Key, Holds>,
     added_bytes: usize,
     removed_bytes: usize,
 }
 
-impl<'a> DryRun<'a> {
-    pub(super) fn over(state: &'a dyn Access) -> Self {
+impl<'a, S: CidStore> DryRun<'a, S> {
+    pub(super) fn over(state: &'a CidBlocks<S>) -> Self {
         Self { state, changes: Mutex::default() }
     }
 
@@ -37,9 +43,31 @@ impl<'a> DryRun<'a> {
         let changes = self.changes.lock();
         changes.added_bytes > changes.removed_bytes
     }
+
+    fn with_list<T>(&self, read: impl FnOnce(&List) -> T) -> T {
+        read(self.state.0.copies.read().list())
+    }
+
+    /// As [`List::related`], after the changes.
+    fn related(&self, key: &Key) -> io::Result<Vec<(Key, Holds)>> {
+        let mut related = self.with_list(|list| list.related(key))?;
+        let changes = self.changes.lock();
+        related.retain_mut(|(listed, holds)| {
+            if let Some(changed) = changes.holds.get(listed) {
+                holds.clone_from(changed);
+            }
+            !holds.is_empty()
+        });
+        Ok(related)
+    }
+
+    fn find(&self, key: &Key) -> io::Result<Option<(Key, Holds)>> {
+        let related = self.related(key)?;
+        Ok(self.with_list(|list| list.rules().find_among(related, key)))
+    }
 }
 
-impl Access for DryRun<'_> {
+impl<S: CidStore> Access for DryRun<'_, S> {
     fn entry(&self, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
         let changed = self.changes.lock().entries.get(key).cloned();
         changed.map_or_else(|| self.state.entry(key), Ok)
@@ -75,29 +103,45 @@ impl Access for DryRun<'_> {
     }
 
     fn has_block(&self, cid: &Cid) -> bool {
-        !self.changes.lock().deleted_blocks.contains(cid) && self.state.has_block(cid)
+        self.state.is_inline(cid) || self.find(&key(cid)).is_ok_and(|found| found.is_some())
     }
 
-    /// A hold may need a record.
+    /// A new hold counts as a row, since it may need a record.
     fn hold_block(&self, cid: &Cid) -> io::Result<bool> {
-        let is_listed = self.has_block(cid);
-        if is_listed {
-            self.changes.lock().added_bytes += ROW_BYTES + cid.encoded_len();
+        let key = key(cid);
+        let Some((listed, earlier)) = self.find(&key)? else { return Ok(self.state.is_inline(cid)) };
+        let mut later = earlier.clone();
+        later.add(Holder::Logic, &key);
+        if later != earlier && self.with_list(|list| list.rules().holds.is_some()) {
+            let mut changes = self.changes.lock();
+            changes.added_bytes += ROW_BYTES + listed.as_bytes().len();
+            changes.holds.insert(listed, later);
         }
-        Ok(is_listed)
+        Ok(true)
     }
 
-    /// Only deletes get here: a command with attached blocks is refused without a dry run.
-    fn change_block(&self, cid: &Cid, _: Effect<(Cid, Bytes)>) -> io::Result<bool> {
-        let was_listed = self.has_block(cid);
-        let mut changes = self.changes.lock();
-        if was_listed {
-            changes.removed_bytes += ROW_BYTES + cid.encoded_len();
-            changes.deleted_blocks.insert(*cid);
+    /// A released hold counts as a row too, even if the block stays.
+    fn change_block(&self, cid: &Cid, effect: Effect<(Cid, Bytes)>) -> io::Result<bool> {
+        if !matches!(effect, Effect::Delete) {
+            return Err(io::Error::other("a dry run has no attached blocks"));
         }
-        Ok(was_listed)
+        let key = key(cid);
+        let mut was_held = false;
+        for (listed, holds) in self.related(&key)? {
+            let left = self.with_list(|list| list.rules().without(&listed, &holds, &key, Holder::Logic));
+            if left != holds {
+                was_held = true;
+                let mut changes = self.changes.lock();
+                changes.removed_bytes += ROW_BYTES + listed.as_bytes().len();
+                changes.holds.insert(listed, left);
+            }
+        }
+        Ok(was_held)
     }
 }
 
 /// What a row takes beside its key and its value.
 const ROW_BYTES: usize = 8;
+
+#[cfg(test)]
+pub(crate) mod tests;

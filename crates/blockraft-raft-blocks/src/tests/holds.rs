@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use blockraft_raft::{App, ExternalStore, SnapshotPurpose};
+use blockraft_raft::{App, SnapshotPurpose};
 use blockraft_table::{KeyRange, MemoryTable, Table};
 use blockraft_testkit::rand::rngs::StdRng;
 use blockraft_testkit::rand::{RngExt, SeedableRng};
@@ -74,7 +74,7 @@ fn run(app: &mut Shared, command: impl Into<Command>) -> bool {
 }
 
 fn enter_protocol_2(blocks: &Cids) {
-    blocks.0.external().enter_protocol_2().unwrap();
+    blocks.0.copies.write().record_holds().unwrap();
 }
 
 fn holders(app: &Shared, cid: Cid) -> (bool, bool) {

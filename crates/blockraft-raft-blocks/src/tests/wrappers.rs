@@ -149,3 +149,44 @@ pub(super) async fn only_a_wrapper_without_state_may_forward_the_database() {
     group.start_app(1, Deduplicated::new(Transparent(on_disk()))).await.unwrap();
     assert_eq!(group[1].append_entry(put(0).into()).await.unwrap(), Ok(true));
 }
+
+/// Forwards the repairer, or nothing.
+struct Bare {
+    blocks: Cids,
+    forwards_repairer: bool,
+}
+
+impl App for Bare {
+    type Command = Change;
+    type Reply = bool;
+
+    fn apply(&mut self, change: Change) -> bool {
+        self.blocks.apply(change)
+    }
+
+    fn snapshot(&self) -> Snapshot {
+        self.blocks.snapshot()
+    }
+
+    fn restore(&mut self, snapshot: SnapshotReader<'_>) -> io::Result<()> {
+        self.blocks.restore(snapshot)
+    }
+
+    fn repairer(&self) -> Option<Repairer> {
+        self.blocks.repairer().filter(|_| self.forwards_repairer)
+    }
+}
+
+#[tokio::test(start_paused = true)]
+pub(super) async fn members_record_holds_whatever_their_wrappers_forward() {
+    let mut group = Group::planned(2);
+    for id in 1..=2 {
+        let app = Bare { blocks: Cids::volatile(group.store(id)), forwards_repairer: id == 1 };
+        group.start_app(id, app).await.unwrap();
+    }
+    group[1].append_entry(put(0)).await.unwrap();
+    for id in 1..=2 {
+        assert!(group[id].read(|app| app.blocks.0.copies.read().list().rules().holds.is_some()).await.unwrap());
+    }
+    assert!(group[1].compare_replicas().await.unwrap().all_equal());
+}

@@ -15,8 +15,7 @@ use crate::storage::files::Files;
 use crate::storage::identity::{Identity, birth};
 
 /// The application's store, through whichever method it forwards.
-#[doc(hidden)]
-pub fn store_of<A: App>(app: &A) -> Option<Arc<dyn ExternalStore>> {
+pub(crate) fn store_of<A: App>(app: &A) -> Option<Arc<dyn ExternalStore>> {
     app.external_data().map(|data| data.store()).or_else(|| Some(app.repairer()?.0))
 }
 

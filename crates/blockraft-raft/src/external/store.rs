@@ -56,17 +56,6 @@ pub trait ExternalStore: Send + Sync + 'static {
     /// A snapshot that may omit blocks; `None` if the store has none for this purpose.
     fn snapshot_for(&self, purpose: SnapshotPurpose) -> Option<Snapshot>;
 
-    /// Switches the replicated state to the rules of protocol 2, which members of release 0.7.0 don't have.
-    ///
-    /// All members call it at the same place in the log, between two commands: before the first entry of that protocol. They may
-    /// call it again before later ones, which must change nothing. The switch must be stored with the state. May block.
-    ///
-    /// # Errors
-    /// The state can't be written. The member stops.
-    fn enter_protocol_2(&self) -> io::Result<()> {
-        Ok(())
-    }
-
     /// See [`RaftNode::accept_store`](crate::RaftNode::accept_store). The member saves its state first. May block.
     ///
     /// # Errors

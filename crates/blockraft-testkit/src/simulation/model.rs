@@ -6,7 +6,7 @@ use core::time::Duration;
 use std::io;
 use std::sync::Arc;
 
-use blockraft_raft::{App, COMMAND_BYTES_MAX, Database, LogIndex, Snapshot, SnapshotReader, store_of};
+use blockraft_raft::{App, COMMAND_BYTES_MAX, Database, LogIndex, Snapshot, SnapshotReader, with_applied_protocol};
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
 
@@ -49,12 +49,7 @@ impl Model {
         Self {
             new_storage: Box::new(move || {
                 let (open, storage) = (Arc::clone(&open), new_storage());
-                Box::new(move || {
-                    let app = open(&storage);
-                    // The members can't reach the store, but it must follow the rules of a new group.
-                    let _the_next_command_fails_too = store_of(&app).map(|store| store.enter_protocol_2());
-                    Box::new(app)
-                })
+                Box::new(move || Box::new(open(&storage)))
             }),
             can_reopen: false,
             omits_request_ids: false,
@@ -187,7 +182,8 @@ impl<A: App> Replica for A {
             Err(_) => Err(Law::Encodes.broken("postcard can't decode a command that it has encoded")),
         });
         let (mut commands, count) = (decoded.collect::<Result<Vec<_>, _>>()?.into_iter(), batch.len());
-        let finding = match self.apply_batch(&mut commands) {
+        // The model's copies have no member, but must follow the rules of a new group too.
+        let finding = match with_applied_protocol(2, || self.apply_batch(&mut commands)) {
             Err(error) => format!("failed: {error}"),
             Ok(_) if commands.len() > 0 => format!("took {} of {count} commands", count - commands.len()),
             Ok(replies) if replies.len() != count => format!("returned {} replies for {count} commands", replies.len()),
