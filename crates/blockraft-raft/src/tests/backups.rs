@@ -238,7 +238,7 @@ async fn a_failed_backup_keeps_the_earlier_one_and_the_member() {
     let node = builder().bootstrap().start().await.unwrap();
     node.backup(&path).await.unwrap();
     node.append_entry(()).await.unwrap();
-    assert_error(&node.backup(&path).await.unwrap_err(), ErrorKind::Failed, "writing the backup");
+    assert_error(&node.backup(&path).await.unwrap_err(), ErrorKind::StorageFull, "writing the backup");
     node.append_entry(()).await.unwrap();
     assert_eq!(fs::read_dir(&directory).unwrap().count(), 1);
     builder().bootstrap_from(&path).start().await.unwrap();
