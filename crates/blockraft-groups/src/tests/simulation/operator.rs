@@ -93,6 +93,7 @@ impl Operator {
             storage: MemoryStorage::new(),
             node: None,
             lost: Vec::new(),
+            knows_its_removal: false,
         };
         let mut members = world.members.lock();
         let earlier = Vec::from_iter(members.iter().filter(|((group, _), _)| *group == self.group));

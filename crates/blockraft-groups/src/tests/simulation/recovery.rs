@@ -3,8 +3,7 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_raft::ErrorKind;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 use crate::host::HostId;
 use crate::tests::line::address;
@@ -38,9 +37,8 @@ pub(crate) async fn recover_by_force(world: &Arc<World>, group: &'static str) ->
     }
     sleep(FENCE_TIME_MAX).await;
     for (id, _) in lost {
-        let node = world.member((group, *id)).node.ok_or(format!("member {id} of {group} hasn't restarted"))?;
-        let stopped = timeout(Duration::ZERO, node.stopped()).await.map(|reason| reason.kind());
-        if node.superseded_by() != Some(survivor) && stopped != Ok(ErrorKind::Removed) {
+        let member = world.member((group, *id));
+        if !member.knows_its_removal && member.node.and_then(|node| node.superseded_by()) != Some(survivor) {
             return Err(format!("member {id} of {group} isn't fenced after the recovery of member {survivor}"));
         }
         world.count("fenced");

@@ -57,6 +57,8 @@ pub(crate) struct Member {
     pub(crate) node: Option<RaftNode<Replica>>,
     /// The members that its start removes by a forced recovery.
     pub(crate) lost: Vec<NodeId>,
+    /// Whether a start or a run has ended with `Removed`.
+    pub(crate) knows_its_removal: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -225,6 +227,7 @@ impl World {
                 }
                 Err(reason) => reason,
             };
+            world.change(name, |member| member.knows_its_removal |= reason.kind() == ErrorKind::Removed);
             let has_left = matches!(reason.kind(), ErrorKind::Removed | ErrorKind::Stopped | ErrorKind::Invalid);
             if !has_left || world.member(name).stage == Stage::Wanted {
                 world.fail(format!("{name:?} has stopped: {reason:?}"));
