@@ -5,12 +5,17 @@
 mod checks;
 mod clients;
 mod deletions;
+mod directories;
+mod growth;
 mod history;
+mod logs;
 mod names;
 mod nemesis;
 mod operations;
 mod replacements;
 mod rivals;
+mod shutdowns;
+mod upgrades;
 mod volumes;
 
 use blockraft_test_inputs::{replay_hint, rounds, seeds};
@@ -21,7 +26,8 @@ use futures::executor::block_on;
 use futures::future::join_all;
 
 use crate::tests::faults::clients::{Client, Model};
-use crate::tests::faults::names::{Named, Uploader, logic_command};
+use crate::tests::faults::growth::Notes;
+use crate::tests::faults::names::{Named, Uploader, logic_command, notes};
 use crate::tests::faults::nemesis::Nemesis;
 use crate::tests::faults::rivals::{LogicCommand, Rivals};
 use crate::tests::group::TestApp;
@@ -68,7 +74,7 @@ pub(super) async fn run(seed: u64) {
 async fn run_with_names<const COUNTS_USES: bool>(seed: u64) {
     let model = Model::<Named<COUNTS_USES>>::new();
     let mut uploader = Uploader::new(StdRng::seed_from_u64(!seed));
-    let nemesis = simulate(seed, &model, Some(logic_command), async || uploader.work(&model).await).await;
+    let nemesis = simulate(seed, &model, Some((logic_command, notes())), async || uploader.work(&model).await).await;
     uploader.check(nemesis.group.nodes.values()).await;
 }
 
@@ -76,15 +82,27 @@ async fn run_with_names<const COUNTS_USES: bool>(seed: u64) {
 async fn simulate<A: TestApp>(
     seed: u64,
     model: &Model<A>,
-    logic: Option<LogicCommand<A>>,
+    logic: Option<(LogicCommand<A>, Notes<A>)>,
     mut more_work: impl AsyncFnMut(),
 ) -> Nemesis<'_, A> {
     let mut chance = StdRng::seed_from_u64(seed);
     let mut clients = [1, 2, 3].map(|id| Client::new(id, StdRng::from_rng(&mut chance)));
     let mut nemesis = Nemesis::start(seed, chance, model).await;
+    let (logic, notes) = logic.unzip();
+    nemesis.notes = notes;
     let rivals = Rivals::new(seed, model, logic);
+    let is_upgraded = !nemesis.outdated.is_empty();
+    // The rivals wait for the holds. So do the clients beside a logic, which gets a hold on all blocks from before them.
+    while !nemesis.outdated.is_empty() {
+        let clients = clients.iter_mut().filter(|_| logic.is_none());
+        tokio::join!(join_all(clients.map(|client| client.work(model))), nemesis.upgrade_one(), more_work());
+        nemesis.check_copies().await;
+    }
+    if is_upgraded {
+        nemesis.check_upgrade().await;
+    }
     // Only a member that joins before the first compaction replays the group's past.
-    let has_early_join = nemesis.chance.random_bool(0.3);
+    let has_early_join = !is_upgraded && nemesis.chance.random_bool(0.3);
     if has_early_join {
         nemesis.replace().await;
         nemesis.start_stopped().await;
@@ -106,6 +124,7 @@ async fn simulate<A: TestApp>(
     nemesis.check_stores().await;
     nemesis.check_deletions().await;
     rivals.check(nemesis.group.nodes.values()).await;
+    nemesis.check_agreement().await;
     nemesis
 }
 

@@ -1,5 +1,7 @@
 //! Members that a test starts and crashes, on links that it can disturb.
 
+pub(super) mod volume;
+
 use core::fmt::Display;
 use core::ops::Index;
 use core::time::Duration;
@@ -23,6 +25,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use crate::block_app::BlockApp;
 use crate::state::{BlocksWithState, StateLogic};
+use crate::tests::group::volume::{OnVolume, Volume};
 use crate::tests::store::{Cids, Fate, Store, cid, put};
 
 pub(super) struct Group<A: App = Cids> {
@@ -38,6 +41,8 @@ pub(super) struct Group<A: App = Cids> {
     pub(super) seed: u64,
     /// Without them, the block lists are in memory.
     pub(super) tables: Option<BTreeMap<u64, MemoryTable>>,
+    /// Without them, the tables don't know their space.
+    pub(super) volumes: Option<BTreeMap<u64, Volume>>,
     pub(super) stores: BTreeMap<u64, Store>,
     pub(super) tasks: BTreeMap<u64, JoinHandle<()>>,
 }
@@ -64,7 +69,20 @@ impl<A: App> Group<A> {
     pub(super) fn planned(size: u64) -> Self {
         let (network, traffic, directory, storages, nodes, seed, stores, tasks) = Default::default();
         let (config, listed) = (RaftConfig::default(), (1..=size).collect());
-        Self { network, traffic, config, listed, directory, storages, nodes, seed, tables: None, stores, tasks }
+        Self {
+            network,
+            traffic,
+            config,
+            listed,
+            directory,
+            storages,
+            nodes,
+            seed,
+            tables: None,
+            volumes: None,
+            stores,
+            tasks,
+        }
     }
 
     pub(super) fn store(&mut self, id: u64) -> Store {
@@ -127,7 +145,10 @@ impl<A: TestApp> Group<A> {
     /// A list on disk gets small layers, so that every test writes several.
     pub(super) fn app(&mut self, id: u64) -> A {
         let Some(table) = self.table(id) else { return A::around(Cids::durable(self.store(id))) };
-        let blocks = Cids::on_disk(self.store(id), table).unwrap();
+        let blocks = match self.volumes.as_mut().map(|volumes| volumes.entry(id).or_default().clone()) {
+            Some(volume) => Cids::on_disk(self.store(id), OnVolume(table, volume)).unwrap(),
+            None => Cids::on_disk(self.store(id), table).unwrap(),
+        };
         blocks.0.copies.write().rows_mut().layer_rows_max = 16;
         A::around(blocks)
     }

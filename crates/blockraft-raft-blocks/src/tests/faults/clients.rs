@@ -126,7 +126,7 @@ impl Client {
                     block.since = Instant::now();
                 }
                 Err(error) if error.kind() == ErrorKind::Unknown => continue,
-                Err(_without_effect) => {}
+                Err(error) => assert!(is_put || error.kind() != ErrorKind::StorageFull, "a delete is refused: {error}"),
             }
             model.known.borrow_mut().insert(number, block);
         }

@@ -60,6 +60,8 @@ impl<A: TestApp> Nemesis<'_, A> {
         let Deletions { of_listed_blocks, moments } = core::mem::take(&mut *self.deletions.lock());
         assert_eq!(of_listed_blocks, [], "members have deleted the files of listed blocks");
         let Some(((id, _), moment)) = moments.into_iter().choose(&mut self.chance) else { return };
+        // A start refuses a damaged log.
+        moment.storage.log_disk().repair();
         let mut alone: Group<A> = Group {
             config: self.group.config,
             listed: (1..=id.max(3)).collect(),

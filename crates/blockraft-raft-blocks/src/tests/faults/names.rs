@@ -10,6 +10,7 @@ use cid::Cid;
 
 use crate::tests::faults::checks::number_in;
 use crate::tests::faults::clients::Model;
+use crate::tests::faults::growth::Notes;
 use crate::tests::faults::history::Change;
 use crate::tests::group::{pass, soon};
 use crate::tests::store::{Store, cid, data};
@@ -28,6 +29,9 @@ pub(super) enum NameCommand {
     Put,
     /// Deletes a block that has no name.
     Delete(u32),
+    InsertNote(u32),
+    /// Also inserts an entry that is smaller than the note.
+    RemoveNote(u32),
 }
 
 /// The command for a change of the rivals.
@@ -39,6 +43,14 @@ pub(super) fn logic_command(change: Change, number: u32) -> StateCommand<NameCom
     }
 }
 
+pub(super) fn notes<const C: bool>() -> Notes<Named<C>> {
+    Notes {
+        insert: |number| StateCommand::new(NameCommand::InsertNote(number)),
+        remove: |number| StateCommand::new(NameCommand::RemoveNote(number)),
+        has: |app, number| app.state().get(note_key(number)).is_some(),
+    }
+}
+
 impl<const COUNTS_USES: bool> StateLogic for Names<COUNTS_USES> {
     type Command = NameCommand;
     type Reply = ();
@@ -47,6 +59,14 @@ impl<const COUNTS_USES: bool> StateLogic for Names<COUNTS_USES> {
         let name = match command {
             NameCommand::Upload(name) => name,
             NameCommand::Put => return blocks.into_iter().for_each(|block| _ = transaction.put_block(block)),
+            NameCommand::InsertNote(number) => return transaction.insert(note_key(number), "note"),
+            NameCommand::RemoveNote(number) => {
+                if transaction.get(note_key(number)).is_some() {
+                    transaction.remove(note_key(number));
+                    transaction.insert("r", [1]);
+                }
+                return;
+            }
             NameCommand::Delete(number) => {
                 transaction.delete_block(&cid(number));
                 return;
@@ -75,6 +95,10 @@ impl<const COUNTS_USES: bool> StateLogic for Names<COUNTS_USES> {
 
 fn name_key(name: u32) -> Vec<u8> {
     [&b"n"[..], &name.to_be_bytes()].concat()
+}
+
+fn note_key(number: u32) -> Vec<u8> {
+    [&b"o"[..], &number.to_be_bytes()].concat()
 }
 
 fn uses_key(cid: &Cid) -> Vec<u8> {

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use blockraft_raft::{Error, ErrorKind, NodeId, Work};
+use blockraft_raft::{Builder, Error, ErrorKind, NodeId, Work};
 use blockraft_table::memory;
 use blockraft_testkit::rand::rngs::StdRng;
 use blockraft_testkit::rand::seq::IndexedRandom;
@@ -20,6 +20,7 @@ use tokio::time::{Instant, timeout};
 use crate::tests::faults::checks::{Process, has_flushed};
 use crate::tests::faults::clients::Model;
 use crate::tests::faults::deletions::Deletions;
+use crate::tests::faults::growth::Notes;
 use crate::tests::faults::operations::happens;
 use crate::tests::group::{Group, TestApp, assert_says, pass};
 use crate::tests::store::{FAILED_SYNC, Fate, Store, data};
@@ -53,6 +54,12 @@ pub(super) enum Fault {
     FullStore,
     AllStoresFull,
     DeletesOnFullStores,
+    /// The state grows until the volume of a list on disk is nearly full.
+    FullVolume,
+    /// Applied entries that a lagging member needs become unreadable.
+    DamagedLogs,
+    /// Some or all members start without their Raft directories.
+    EmptyDirectories,
     Unmounted,
     AllUnmounted,
     SwappedVolumes,
@@ -87,11 +94,16 @@ pub(super) struct Nemesis<'a, A: TestApp> {
     /// Whether each member's background writes are slow.
     slow_writes: BTreeMap<u64, Arc<AtomicBool>>,
     pub(super) deletions: Arc<Mutex<Deletions>>,
+    /// The members that have the protocol of release 0.7.0.
+    pub(super) outdated: BTreeSet<u64>,
+    /// Only an application with a logic has them.
+    pub(super) notes: Option<Notes<A>>,
 }
 
 impl<'a, A: TestApp> Nemesis<'a, A> {
     pub(super) async fn start(seed: u64, mut chance: StdRng, model: &'a Model<A>) -> Self {
         let mut group = Group { tables: (seed % 2 == 1).then(BTreeMap::new), seed: seed << 32, ..Group::planned(3) };
+        group.volumes = Some(BTreeMap::new());
         group.config = group.config.with_max_log_entries(16).with_request_timeout(REQUEST_TIMEOUT);
         let mut this = Self {
             group,
@@ -99,6 +111,8 @@ impl<'a, A: TestApp> Nemesis<'a, A> {
             by_multihash: *SHARES.choose(&mut chance).unwrap(),
             with_label: *SHARES.choose(&mut chance).unwrap(),
             has_slow_work: chance.random(),
+            outdated: if chance.random_bool(0.15) { (1..=3).collect() } else { BTreeSet::new() },
+            notes: None,
             chance,
             leaving: None,
             rotten: BTreeSet::new(),
@@ -158,7 +172,10 @@ impl<'a, A: TestApp> Nemesis<'a, A> {
                 pass(self.chance.random_range(0..2 * REQUEST_TIMEOUT.as_millis() as u64)).await;
                 self.group.traffic.lock().deaf = None;
             }
-            Fault::Shutdown => self.group.shut_down(id).await,
+            Fault::Shutdown => self.shut_down_in_call(id).await,
+            Fault::FullVolume => self.fill_volume(id).await,
+            Fault::DamagedLogs => self.damage_logs(id).await,
+            Fault::EmptyDirectories => self.unmount_directories().await,
             Fault::FailedSyncInRefill => {
                 self.destroy(Fault::EmptiedStore, id).await;
                 // The refill begins after the save that ends the check.
@@ -221,7 +238,10 @@ impl<'a, A: TestApp> Nemesis<'a, A> {
                     self.replace().await;
                 }
             }
-            Fault::Adoption => self.adopt(id).await,
+            Fault::Adoption => {
+                let numbers = self.bring_files(id);
+                self.adopt(id, numbers).await;
+            }
         }
     }
 
@@ -392,7 +412,9 @@ impl<'a, A: TestApp> Nemesis<'a, A> {
                 if self.group.tables.is_none() && earlier.is_some_and(|it| it.replica.copies.read().is_restoring()) {
                     self.untidy.insert(id);
                 }
-                if let Err(error) = self.group.start_app(id, blocks).await {
+                let options =
+                    if self.outdated.contains(&id) { Builder::with_protocol_1 } else { core::convert::identity };
+                if let Err(error) = self.group.start_with(id, blocks, options).await {
                     self.handle_stop(id, &error);
                 }
             }
@@ -462,4 +484,7 @@ const FAULTS: &[Fault] = &[
     Fault::Deafness,
     Fault::Shutdown,
     Fault::Shutdown,
+    Fault::FullVolume,
+    Fault::DamagedLogs,
+    Fault::EmptyDirectories,
 ];

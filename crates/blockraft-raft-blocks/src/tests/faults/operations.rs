@@ -14,12 +14,13 @@ use crate::error::BlockError;
 use crate::tests::faults::checks::{has, has_flushed};
 use crate::tests::faults::nemesis::{Fault, Nemesis};
 use crate::tests::faults::replacements::{ATTEMPTS_MAX, succeeds};
+use crate::tests::faults::rivals::is_contested;
 use crate::tests::group::{TestApp, pass, until};
 use crate::tests::state::restore;
 use crate::tests::store::{Cids, Store, cid, data, delete};
 
 impl<A: TestApp> Nemesis<'_, A> {
-    fn new_numbers(&mut self, count: u32) -> Vec<u32> {
+    pub(super) fn new_numbers(&mut self, count: u32) -> Vec<u32> {
         self.next_number += count;
         (self.next_number - count..self.next_number).collect()
     }
@@ -76,11 +77,23 @@ impl<A: TestApp> Nemesis<'_, A> {
         }
     }
 
-    /// Adopts blocks that only the store of member `id` has. A second adoption, deletes and `delete_untracked` may race with it.
-    pub(super) async fn adopt(&mut self, id: u64) {
+    /// Writes new blocks into the store of member `id`, without its knowledge.
+    pub(super) fn bring_files(&mut self, id: u64) -> Vec<u32> {
         let count = self.chance.random_range(2..30);
         let numbers = self.new_numbers(count);
         numbers.iter().for_each(|number| self.group.store(id).overwrite(&cid(*number), Some(data(*number))));
+        numbers
+    }
+
+    pub(super) fn record_adopted(&self, number: u32) {
+        let stores = self.group.listed.iter().map(|id| &self.group.stores[id]);
+        let holders = stores.filter(|store| has_flushed(store, number, &cid(number)));
+        assert!(holders.count() >= 2, "no majority has the adopted block {number}");
+        self.model.record(number, true);
+    }
+
+    /// Adopts blocks that only the store of member `id` has. A second adoption, deletes and `delete_untracked` may race with it.
+    pub(super) async fn adopt(&mut self, id: u64, numbers: Vec<u32>) {
         let victim = self.chance.random::<bool>().then_some(numbers[0]);
         let mut is_deleted = false;
         for attempt in 0..ATTEMPTS_MAX {
@@ -116,10 +129,7 @@ impl<A: TestApp> Nemesis<'_, A> {
             };
             if tokio::join!(biased; succeeds(adopt(&taken)), rival, tidy, delete_victim).0 {
                 for number in numbers.iter().filter(|number| Some(**number) != victim) {
-                    let stores = self.group.listed.iter().map(|id| &self.group.stores[id]);
-                    let holders = stores.filter(|store| has_flushed(store, *number, &cid(*number)));
-                    assert!(2 <= holders.count(), "no majority has the adopted block {number}");
-                    self.model.record(*number, true);
+                    self.record_adopted(*number);
                 }
                 victim.into_iter().filter(|_| is_deleted).for_each(|victim| self.model.record(victim, false));
                 return self.adopt_again(id).await;
@@ -136,7 +146,8 @@ impl<A: TestApp> Nemesis<'_, A> {
             }
             self.prepare_attempt(attempt).await;
             let mut files = self.group.store(id).blocks();
-            files.retain(|_, _| !self.untidy.contains(&id));
+            // An adoption of the rivals' blocks would take a hold that their history lacks.
+            files.retain(|file, _| !self.untidy.contains(&id) && !is_contested(file));
             if self.group.store(id).0.lock().is_by_multihash {
                 self.model.has_adopted_multihashes.set(true);
             }

@@ -54,7 +54,8 @@ impl<'a, A: TestApp> Rivals<'a, A> {
         }
         for (number, history) in self.histories.borrow().iter() {
             if let Some(call) = first_violation(history) {
-                panic!("the history of block {number} isn't linearizable at {call:?}: {history:#?}");
+                history.iter().filter(|other| other.began <= call.ended).for_each(|other| println!("{other:?}"));
+                panic!("the history of block {number} isn't linearizable at {call:?}");
             }
         }
     }
@@ -86,6 +87,9 @@ impl<'a, A: TestApp> Rivals<'a, A> {
         let call = match soon(call).await {
             Ok(_) => Call::Acknowledged(change),
             Err(BlockError::Raft(error)) if error.kind() == ErrorKind::Unknown => Call::Unknown(change),
+            Err(BlockError::Raft(error)) if error.kind() == ErrorKind::StorageFull => {
+                return assert!(matches!(change, Change::Put | Change::LogicPut), "a delete is refused: {error}");
+            }
             Err(_without_effect) => return,
         };
         let ended = self.tick();
@@ -117,6 +121,11 @@ impl<'a, A: TestApp> Rivals<'a, A> {
     fn tick(&self) -> u64 {
         self.clock.replace(self.clock.get() + 1)
     }
+}
+
+/// Whether the rivals use the block of this file.
+pub(super) fn is_contested(file: &Cid) -> bool {
+    NUMBERS.iter().any(|number| cid(*number).hash() == file.hash())
 }
 
 /// The logic uses the first CID of a block. `BlockNode` uses another codec for odd numbers.
