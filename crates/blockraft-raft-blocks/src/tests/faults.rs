@@ -71,7 +71,7 @@ pub(super) async fn run(seed: u64) {
 }
 
 #[tokio::main(flavor = "current_thread", start_paused = true)]
-async fn run_with_names<const COUNTS_USES: bool>(seed: u64) {
+pub(super) async fn run_with_names<const COUNTS_USES: bool>(seed: u64) {
     let model = Model::<Named<COUNTS_USES>>::new();
     let mut uploader = Uploader::new(StdRng::seed_from_u64(!seed));
     let nemesis = simulate(seed, &model, Some((logic_command, notes())), async || uploader.work(&model).await).await;

@@ -32,6 +32,8 @@ fn each_injected_bug_of_a_replicated_block_store_fails_a_test() {
         ("FailedStoreFlushRetried", restarts::a_failed_flush_is_never_retried_and_the_log_is_kept),
         ("DeleteReleasesLogicHold", super::holds::neither_caller_deletes_the_block_of_the_other_under_any_cid),
         ("LogicReleasesBlockNodeHold", super::holds::neither_caller_deletes_the_block_of_the_other_under_any_cid),
+        ("DeleteReleasesLogicHold", faults::no_fault_leaves_a_name_without_its_blocks),
+        ("LogicReleasesBlockNodeHold", faults::no_fault_leaves_a_name_without_its_blocks),
         ("EarlierStateHoldsNothing", super::holds::both_callers_hold_the_blocks_of_an_earlier_state),
         ("HoldsNotInSnapshot", super::holds::holds_follow_a_model_through_snapshots_and_restarts),
         ("HoldsNotFrozen", super::holds::holds_follow_a_model_through_snapshots_and_restarts),
@@ -183,7 +185,17 @@ fn the_simulation_catches_a_bug_against_each_rule_within_200_seeds() {
         // How long a read may take.
         "HangingReadWithoutDeadline",
     ];
-    let fails = |seed: &u64| catch_unwind(|| faults::run(*seed)).is_err();
+    assert_caught_within_200_seeds(&bugs, faults::run);
+}
+
+#[test]
+fn the_simulation_with_a_logic_catches_lost_holds_and_wrong_refusals_within_200_seeds() {
+    let bugs = ["HoldsNotInSnapshot", "HoldsNotLoaded", "GrowthAdmittedOnFullVolume", "RemovalRefusedOnFullVolume"];
+    assert_caught_within_200_seeds(&bugs, faults::run_with_names::<true>);
+}
+
+fn assert_caught_within_200_seeds(bugs: &[&str], run: fn(u64)) {
+    let fails = |seed: &u64| catch_unwind(|| run(*seed)).is_err();
     for bug in bugs {
         choose(Some(bug));
         let seed = (0..200).find(fails).unwrap_or_else(|| panic!("no seed catches {bug}"));

@@ -169,7 +169,9 @@ impl<'a, A: TestApp> Nemesis<'a, A> {
             }
             Fault::Deafness => {
                 self.group.traffic.lock().deaf = Some(id);
-                pass(self.chance.random_range(0..2 * REQUEST_TIMEOUT.as_millis() as u64)).await;
+                let time = self.chance.random_range(0..2 * REQUEST_TIMEOUT.as_millis() as u64);
+                // The calls for many blocks wait 30 seconds longer than others.
+                pass(if time > 5_000 { time + 30_000 } else { time }).await;
                 self.group.traffic.lock().deaf = None;
             }
             Fault::Shutdown => self.shut_down_in_call(id).await,
