@@ -17,9 +17,9 @@ impl<A: TestApp> Nemesis<'_, A> {
         let mut unmounted = Vec::new();
         for id in &ids {
             if self.chance.random() {
-                self.cut_power(*id).await
+                self.cut_power(*id).await;
             } else {
-                self.group.shut_down(*id).await
+                self.group.shut_down(*id).await;
             }
             let table = self.group.tables.as_mut().and_then(|tables| tables.remove(id));
             unmounted.push((*id, self.group.storages.remove(id).unwrap(), table));

@@ -108,7 +108,7 @@ impl<A: TestApp> Nemesis<'_, A> {
         .await;
     }
 
-    async fn insert_note(&mut self, number: u32) {
+    pub(super) async fn insert_note(&mut self, number: u32) {
         let node = self.any_node();
         let Some(notes) = &self.notes else { return };
         until(async || node.append_entry((notes.insert)(number)).await.is_ok()).await;

@@ -47,7 +47,7 @@ pub(super) fn notes<const C: bool>() -> Notes<Named<C>> {
     Notes {
         insert: |number| StateCommand::new(NameCommand::InsertNote(number)),
         remove: |number| StateCommand::new(NameCommand::RemoveNote(number)),
-        has: |app, number| app.state().get(note_key(number)).is_some(),
+        has: |app, number| app.state().scan("o").any(|(key, _)| key == note_key(number)),
     }
 }
 

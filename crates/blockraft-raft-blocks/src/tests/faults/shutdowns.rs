@@ -112,11 +112,23 @@ impl<A: TestApp> Nemesis<'_, A> {
         }
     }
 
+    /// Lists the blocks, and scans the state of a logic.
     async fn stop_listing(&mut self, id: u64) {
+        let note = self.new_numbers(1)[0];
+        let has_note = self.notes.as_ref().map(|notes| notes.has);
+        if has_note.is_some() {
+            // A member that waits for a snapshot can't respond.
+            self.group.traffic.lock().loses_transfers = false;
+            self.insert_note(note).await;
+        }
         let start = Instant::now();
-        let list = |app: &A| (Vec::from_iter(app.cid_blocks().list(None)), app.cid_blocks().count());
+        let list = move |app: &A| {
+            let blocks = app.cid_blocks();
+            (Vec::from_iter(blocks.list(None)), blocks.count(), has_note.is_none_or(|has| has(app, note)))
+        };
         let list = async |node: &RaftNode<A>| Ok(node.read_blocking(list).await?);
-        let Some((listed, count)) = self.race(id, "a listing", list).await else { return };
+        let Some((listed, count, is_scanned)) = self.race(id, "a listing", list).await else { return };
+        assert!(is_scanned, "the scan lacks note {note}");
         assert_eq!(listed.len(), count, "the listing is cut short");
         assert_lists(&listed, &self.model.settled(start));
     }

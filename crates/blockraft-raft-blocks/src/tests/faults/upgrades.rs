@@ -20,9 +20,9 @@ impl<A: TestApp> Nemesis<'_, A> {
         let id = *self.outdated.iter().choose(&mut self.chance).unwrap();
         println!("Upgrade of {id}");
         if self.chance.random_bool(0.7) {
-            self.group.shut_down(id).await
+            self.group.shut_down(id).await;
         } else {
-            self.cut_power(id).await
+            self.cut_power(id).await;
         }
         self.pause().await;
         assert_eq!(self.members_with_holds(), 0, "a member has left protocol 1 before member {id}");
