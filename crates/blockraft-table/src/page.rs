@@ -11,6 +11,9 @@ pub struct PageLimit {
     pub bytes: usize,
 }
 
+/// A key and its value.
+type Pair = (Vec<u8>, Vec<u8>);
+
 impl PageLimit {
     /// Whether a page of so many pairs and bytes is complete. More pairs may then follow it.
     #[must_use]
@@ -22,10 +25,7 @@ impl PageLimit {
     ///
     /// # Errors
     /// The first one of `pairs`.
-    pub fn collect<E>(
-        self,
-        mut pairs: impl Iterator<Item = Result<(Vec<u8>, Vec<u8>), E>>,
-    ) -> Result<Vec<(Vec<u8>, Vec<u8>)>, E> {
+    pub fn collect<E>(self, mut pairs: impl Iterator<Item = Result<Pair, E>>) -> Result<Vec<Pair>, E> {
         let mut page = Vec::new();
         let mut bytes = 0;
         while !self.is_reached(page.len(), bytes)

@@ -70,7 +70,7 @@ struct Reader<'a> {
 #[derive(Clone, Copy)]
 struct Scope<'a, 'b> {
     shape: &'a Shape,
-    outer: Option<&'b Scope<'a, 'b>>,
+    outer: Option<&'b Self>,
 }
 
 impl<'a> Reader<'a> {

@@ -419,6 +419,10 @@ impl<'a, A: TestApp> Nemesis<'a, A> {
                 if let Err(error) = self.group.start_with(id, blocks, options).await {
                     self.handle_stop(id, &error);
                 }
+                // A catch-up then leaves the files that the earlier process has stored since its last saved state.
+                if self.processes.borrow()[&id].replica.copies.read().record().protects_untracked() {
+                    self.untidy.insert(id);
+                }
             }
         }
         self.model.nodes.replace(self.group.nodes.values().cloned().collect());
