@@ -179,9 +179,10 @@ fn objection_to_label(label: &str, group: Option<&str>, takes_over: bool) -> Opt
         (false, false) => "start once with `take_over_store`".to_owned(),
         (_, true) => format!("{DELETE_LABEL}, since `take_over_store` has been used on it already"),
     };
+    let owner = if group.is_some() { "another group" } else { "an existing group, but its Raft directory is empty" };
     Some(format!(
-        "its block store belongs to another group (`{label}`): check both paths, and that their volumes are mounted; to \
-         give that group's store up, {remedy}"
+        "its block store belongs to {owner} (label `{label}`): check the paths of both, and that their volumes are mounted. \
+         Only if that group is gone for good, give its store up: {remedy}"
     ))
 }
 

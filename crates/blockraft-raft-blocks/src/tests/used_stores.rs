@@ -61,7 +61,7 @@ pub(super) async fn empty_directories_bootstrap_no_group_beside_labelled_stores(
         reasons.push(group[id].read(|_| ()).await.unwrap_err().to_string());
         group.shut_down(id).await;
     }
-    assert_says(&reasons.concat(), "no listed member has a group, and at this one, its block store belongs to another");
+    assert_says(&reasons.concat(), "its block store belongs to an existing group, but its Raft directory is empty");
     assert_eq!(Vec::from_iter(group.stores.values().map(label)), labels);
 
     group.storages = unmounted;
