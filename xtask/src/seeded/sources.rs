@@ -72,7 +72,9 @@ impl<'a> Crates<'a> {
     }
 
     fn have(&self, path: &Path) -> bool {
-        folder_of(path).is_some_and(|folder| self.mistakes.contains_key(&folder))
+        // A test may include another crate's example by its relative path.
+        let is_example = path.iter().nth(2).is_some_and(|part| part == "examples");
+        folder_of(path).is_some_and(|folder| is_example || self.mistakes.contains_key(&folder))
     }
 
     /// The bytes of a source file, with its mistakes added.
