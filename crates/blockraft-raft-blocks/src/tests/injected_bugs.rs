@@ -123,10 +123,6 @@ fn each_injected_bug_of_a_replicated_block_store_fails_a_test() {
         ("ForgottenTakeOverRepeats", used_stores::a_forgotten_take_over_option_takes_no_store_again),
         ("UnlistedFilesAreGarbage", used_stores::files_from_before_the_first_start_stay_until_they_are_given_up),
         ("ConsentOutlastsStore", used_stores::the_files_of_a_replaced_store_stay_until_they_are_given_up),
-        (
-            "ImplicitBootstrapBesideBlocks",
-            used_stores::a_single_node_bootstraps_beside_unlabelled_blocks_only_on_request,
-        ),
         ("JoinErasesBroughtFiles", removals::a_join_erases_no_block_that_the_member_has_brought),
         ("AdoptionIgnoresDeletedFiles", removals::an_adoption_skips_the_files_of_deleted_blocks_and_of_other_cids),
         ("AdoptionIgnoresMark", removals::a_delete_since_its_mark_makes_an_adoption_void_also_behind_a_snapshot),

@@ -212,7 +212,22 @@ pub(super) async fn an_uncommitted_put_in_a_replaced_log_erases_no_file_until_it
 }
 
 #[tokio::test]
-pub(super) async fn a_single_node_bootstraps_beside_unlabelled_blocks_only_on_request() {
+async fn a_single_node_bootstraps_beside_unlabelled_blocks_only_on_request() {
+    bootstrap_beside_unlabelled_blocks().await;
+}
+
+/// A member on disk asks its store on another thread, which must have the mutation.
+#[cfg(seeded_bugs)]
+#[test]
+fn an_implicit_bootstrap_beside_blocks_is_caught() {
+    let mut builder = tokio::runtime::Builder::new_current_thread();
+    builder.enable_all().on_thread_start(|| crate::planted::choose(Some("ImplicitBootstrapBesideBlocks")));
+    let runtime = builder.build().unwrap();
+    let run = std::panic::AssertUnwindSafe(|| runtime.block_on(bootstrap_beside_unlabelled_blocks()));
+    assert!(std::panic::catch_unwind(run).is_err());
+}
+
+async fn bootstrap_beside_unlabelled_blocks() {
     let mut group = Group { directory: Some(TempDir::new().unwrap()), ..Group::planned(1) };
     group.store(1).replace(with(0..3).1.blocks());
     assert_says(&start(&mut group, 1, |builder| builder).await.unwrap_err(), "its block store isn't empty");

@@ -130,7 +130,8 @@ async fn a_preferred_leader_returns_only_when_its_log_is_intact() {
 async fn a_follower_that_the_quorum_needs_gets_past_a_damaged_last_entry() {
     for has_uncommitted_entry in [false, true] {
         let (mut group, _) = with_absent_member(planned()).await;
-        let last = last_index(&group, 1);
+        pass(1_000).await;
+        let last = group[1].stats().commit_index;
         group.crash(2).await;
         if has_uncommitted_entry {
             group[1].append_entry(Command::Ignore(String::new())).await.unwrap_err();

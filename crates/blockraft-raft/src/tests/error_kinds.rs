@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::{fs, io};
 
 use blockraft_driver::StopReason;
-use blockraft_log::{Cause, CompactError, LogStore, PersistError, ReadError};
+use blockraft_log::{Cause, CompactError, Damage, LogStore, PersistError, ReadError};
 use blockraft_log_file::FileLog;
 use blockraft_log_redb::RedbLog;
 use blockraft_types::{GroupId, LogIndex};
@@ -69,6 +69,7 @@ fn the_reason_of_a_stop_has_the_kind_of_its_cause() {
     for (reason, kind) in [
         (log_failed(full()), ErrorKind::StorageFull),
         (log_failed(io::ErrorKind::PermissionDenied.into()), ErrorKind::Failed),
+        (log_failed(io::Error::other(Damage::from("a checksum"))), ErrorKind::DataLost),
         (StopReason::ReadFailed { source: unreadable }, ErrorKind::DataLost),
         (StopReason::CompactFailed { source: uncompacted }, ErrorKind::DataLost),
         (StopReason::MemberUnfit { source: Arc::new(failed("syncing")(full())) }, ErrorKind::StorageFull),
@@ -82,8 +83,8 @@ fn the_reason_of_a_stop_has_the_kind_of_its_cause() {
 #[test]
 fn each_mutation_of_a_kind_or_of_a_reported_removal_is_caught() {
     let caught_by: [(&str, fn()); 3] = [
-        ("DamageLooksRetryable", a_damaged_log_of_any_engine_means_lost_data),
-        ("FullDiskHasNoKind", a_start_on_a_full_disk_is_told_from_other_failures_by_type_and_not_by_text),
+        ("DamageLooksRetryable", the_reason_of_a_stop_has_the_kind_of_its_cause),
+        ("FullDiskHasNoKind", the_reason_of_a_stop_has_the_kind_of_its_cause),
         (
             "WipedProcessHidesRemoval",
             crate::policy::tests::a_wiped_process_does_not_silence_the_real_members_report_of_a_removal,

@@ -174,10 +174,9 @@ async fn a_leader_that_stops_or_is_removed_hands_over_to_the_next_priority() {
 async fn a_stopping_leader_prefers_a_member_whose_last_tenure_was_short() {
     let mut group = group(&[1, 1, -1]).await;
     pass(2_000).await;
-    let first = group.roles()[0];
-    for (leader, next) in [(first, 3 - first), (3 - first, first)].repeat(4) {
+    for (leader, next) in [(1, 2), (2, 1)].repeat(4) {
         group.shut_down(leader).await;
-        pass(100).await;
+        until(|| group[next].is_leader() || group[3].is_leader()).await;
         assert!(group[next].is_leader(), "member {leader} has stopped");
         group.start(leader).await.unwrap();
         group.check().await;
