@@ -79,7 +79,7 @@ impl Client {
 }
 
 impl PinSet {
-    /// Removes pins like [`remove`](Self::remove). A set without an owner removes only pins without an owner.
+    /// Removes pins like [`remove`](Self::remove), and also names the owners whose pins of `root` remain.
     ///
     /// # Errors
     ///

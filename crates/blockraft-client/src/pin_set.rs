@@ -4,7 +4,7 @@ use async_trait::async_trait;
 use blockraft_blocks::Cid;
 use blockraft_files::Keeper;
 use blockraft_wire::client::graph::{NOTES_MAX, PinExtent};
-use blockraft_wire::client::{GraphAnswer, GraphChange, PinOptions, PinOutcome, PinTerms, UnpinNames, UnpinOptions};
+use blockraft_wire::client::{GraphAnswer, GraphChange, PinOptions, PinOutcome, PinTerms, UnpinOptions};
 
 use crate::client::Client;
 use crate::pins::{GraphError, cid};
@@ -106,24 +106,13 @@ impl PinSet {
 
     /// Removes pins of `root`, also incomplete ones. Tells the widest extent among the pins; `None` if there was none.
     ///
-    /// A set without an owner also removes the pins of owners, unless the options have a name or a successor.
-    /// [`remove_own`](Self::remove_own) spares them.
+    /// Only the set's own pins are removed: a set without an owner leaves the pins of all owners alone.
     ///
     /// # Errors
     ///
     /// [`GraphError`].
     pub async fn remove(&self, root: &Cid, options: &UnpinOptions) -> Result<Option<PinExtent>, GraphError> {
-        if self.terms.owner.is_some() {
-            return Ok(Box::pin(self.remove_own(root, options)).await?.widest);
-        }
-        if let UnpinNames::Only(name) = &options.names {
-            check(name)?;
-        }
-        match self.client.change(GraphChange::RemovePins(root.clone(), options.clone())).await? {
-            Answered { answer: GraphAnswer::PinsRemoved { widest }, .. } => Ok(widest),
-            Answered { answer: GraphAnswer::PinRefused { reason }, .. } => Err(GraphError::Impossible { reason }),
-            Answered { node, .. } => Err(GraphError::Unexpected { node }),
-        }
+        Ok(Box::pin(self.remove_own(root, options)).await?.widest)
     }
 }
 

@@ -12,7 +12,9 @@
 //! - Each origin must have a peer ID or be a gateway, or the status is 400. A fetch uses 20 origins. `info.ignored`
 //!   lists up to 5 more, and counts the rest. `delegates` has up to 20 addresses of the responding node.
 //! - For 10 seconds after a request, a node that fetches reports `queued` even if the fetch isn't recorded yet.
-//! - Query parameters of `POST` and `DELETE` have no effect, and are listed in the response header `Blockraft-Ignored`.
+//! - A caller without an owner sees all pins, but replaces or deletes a tenant's pin only with `?owner=NAME`.
+//! - Other query parameters of `POST` and `DELETE` have no effect, and are listed in the response header
+//!   `Blockraft-Ignored`.
 //! - A pin without a recorded creation time has a `created` in 1970.
 //!
 //! A replacement with the same CID and name changes the metadata and expiry in place, and keeps the `requestid`.
@@ -29,14 +31,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::{Body, to_bytes};
-use axum::extract::{Path, Request, State};
+use axum::extract::{Path, RawQuery, Request, State};
 use axum::http::{HeaderValue, Method, StatusCode};
 use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{delete, get};
 use axum::{Extension, Router};
 use blockraft_catalog::PinId;
-use blockraft_node::{Node, PinSet};
+use blockraft_node::{Node, Owner, PinInfo, PinSet};
 use tokio::time::timeout;
 
 use crate::audit::Audited;
@@ -91,10 +93,11 @@ async fn guard(Extension(caller): Extension<Caller>, request: Request, next: Nex
     if !caller.may(scope) {
         return Err(Refusal::new(StatusCode::FORBIDDEN, format!("this needs a token with the scope {scope}")));
     }
-    // No change takes query parameters.
+    let takes_owner = parts.uri.path().starts_with("/pins/");
     let query = Query::parse(parts.uri.query().filter(|_| !parts.method.is_safe()).unwrap_or_default());
     let mut response = next.run(Request::from_parts(parts, body)).await;
-    if let Some(Ok(names)) = ignored_header(query.pairs().map(|(name, _)| name)).map(HeaderValue::try_from) {
+    let ignored = query.pairs().map(|(name, _)| name).filter(|name| !(takes_owner && *name == OWNER));
+    if let Some(Ok(names)) = ignored_header(ignored).map(HeaderValue::try_from) {
         response.headers_mut().insert(IGNORED, names);
     }
     Ok(response)
@@ -138,12 +141,14 @@ async fn replace(
     Path(id): Path<String>,
     Extension(caller): Extension<Caller>,
     Extension(Audited(record)): Extension<Audited>,
+    RawQuery(query): RawQuery,
     request: Request,
 ) -> Result<Response, Refusal> {
     let Posted { order, cid, expires, ignored } = read(request.into_body(), &served.node, &caller).await?;
     let pins = caller.pins(&served.node).expiring(expires);
     let Entry { id: old, pin, .. } = Entry::read(&served.node, &pins, parse_id(&id)?).await?;
     record.about(|| [pin.cid.to_string(), pin.ordered_name().to_owned(), cid.to_string()]);
+    check_owner(&pins, &pin, query.as_deref())?;
     record.affects(&pin.owner);
     let id = placed(&pins, pins.place_instead(old, order).await, &cid).await?;
     answer(&served, &pins, id, StatusCode::ACCEPTED, ignored).await
@@ -154,13 +159,31 @@ async fn remove(
     Path(id): Path<String>,
     Extension(Audited(record)): Extension<Audited>,
     Extension(caller): Extension<Caller>,
+    RawQuery(query): RawQuery,
 ) -> Result<Response, Refusal> {
     let pins = caller.pins(&served.node);
     let Entry { id, pin, .. } = Entry::read(&served.node, &pins, parse_id(&id)?).await?;
     record.about(|| [pin.cid.to_string(), pin.ordered_name().to_owned()]);
+    check_owner(&pins, &pin, query.as_deref())?;
     record.affects(&pin.owner);
     pins.cancel(id).await?;
     Ok(StatusCode::ACCEPTED.into_response())
+}
+
+/// Refuses to remove a pin unless it belongs to the owner that the query names, or else to the caller.
+///
+/// Clients delete by filter, one id after the other, so an id alone doesn't show that the user meant a tenant's pin.
+fn check_owner(pins: &PinSet, pin: &PinInfo, query: Option<&str>) -> Result<(), Refusal> {
+    let query = Query::parse(query.unwrap_or_default());
+    let meant = query.text(OWNER).or_else(|| pins.owner().map(Owner::as_str));
+    if pin.owner.as_ref().map(Owner::as_str) == meant {
+        return Ok(());
+    }
+    let refusal = match &pin.owner {
+        Some(owner) => format!("the pin belongs to {owner}, and wasn't changed; to change it, add ?{OWNER}={owner}"),
+        None => format!("the pin has no owner, and wasn't changed; to change it, leave out the parameter {OWNER}"),
+    };
+    Err(Refusal::new(StatusCode::FORBIDDEN, refusal))
 }
 
 async fn read(body: Body, node: &Node, caller: &Caller) -> Result<Posted, Refusal> {
@@ -212,6 +235,9 @@ async fn answer(
     }
     Ok(json(code, &told))
 }
+
+/// The query parameter that names the owner of a pin.
+const OWNER: &str = "owner";
 
 /// The longest description of a pin.
 const BODY_BYTES_MAX: usize = 64 << 10;

@@ -2,7 +2,6 @@
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::PinRoot;
-use blockraft_node::request_record::RequestRecord;
 use blockraft_node::{CollectError, Consistency as NodeConsistency, ImportError};
 use blockraft_transport_quic::ClientName;
 use blockraft_types::{ImportId, Position, Turn};
@@ -19,12 +18,7 @@ use crate::references;
 use crate::served::Served;
 
 /// Performs a request.
-pub(crate) async fn perform(
-    served: &Served,
-    client: &ClientName,
-    request: GraphRequest,
-    audit: &RequestRecord,
-) -> GraphResponse {
+pub(crate) async fn perform(served: &Served, client: &ClientName, request: GraphRequest) -> GraphResponse {
     let GraphRequest { position, operation } = request;
     let done = match operation {
         // Only this response has a text that old clients print. After `Malformed`, `add` of release 0.1.0 would
@@ -33,7 +27,7 @@ pub(crate) async fn perform(
         _ if needs_administrator(&operation) && client.as_str() != ADMINISTRATOR => {
             Err(Refusal::GiveUp { reason: GiveUpReason::Forbidden })
         }
-        GraphOperation::InSession { turn, change } => in_session(served, turn, *change, audit).await,
+        GraphOperation::InSession { turn, change } => in_session(served, turn, *change).await,
         GraphOperation::KeptVersions(name) => lifetimes::kept(served, name).await,
         GraphOperation::Imports => imports(served).await,
         GraphOperation::Sweep { after } => match served.node.sweep(after, SWEEP_PAGE).await {
@@ -80,7 +74,7 @@ fn needs_administrator(operation: &GraphOperation) -> bool {
     reference.name.starts_with(references::OWN_NAMES)
 }
 
-async fn in_session(served: &Served, turn: Turn, change: GraphChange, audit: &RequestRecord) -> Done {
+async fn in_session(served: &Served, turn: Turn, change: GraphChange) -> Done {
     match change {
         GraphChange::SetExpiry(cid, pin, terms) => lifetimes::set_expiry(served, turn, &cid, &pin, &terms).await,
         GraphChange::EditPin(cid, pin, owner, edit) => {
@@ -93,9 +87,7 @@ async fn in_session(served: &Served, turn: Turn, change: GraphChange, audit: &Re
             Ok(root) => pinning::add(served, turn, root, &options).await,
             Err(error) => undone(served, &error),
         },
-        GraphChange::RemovePins(cid, options) => {
-            pinning::remove(served, turn, PinRoot::for_cid(&cid), &options, audit).await
-        }
+        GraphChange::RemovePins(cid, options) => pinning::remove(served, turn, PinRoot::for_cid(&cid), &options).await,
         GraphChange::AddPinWith(cid, options, terms) => owners::add_pin(served, turn, &cid, &options, &terms).await,
         GraphChange::RemovePinsOf(cid, options, owner) => {
             owners::remove_pins(served, turn, &cid, &options, owner.as_deref()).await

@@ -3,7 +3,6 @@
 use core::error::Error;
 
 use blockraft_catalog::{self as catalog, PinRoot};
-use blockraft_node::request_record::RequestRecord;
 use blockraft_node::{Outcome, PinError, PinOptions, Pinning, UnpinOptions, WriteError};
 use blockraft_types::{Position, Turn};
 use blockraft_wire::client::graph::{MISSING_MAX, REASON_BYTES_MAX, Vertex};
@@ -28,14 +27,8 @@ pub(crate) fn added(served: &Served, pinning: Result<Pinning, PinError>) -> Done
     }
 }
 
-pub(crate) async fn remove(
-    served: &Served,
-    turn: Turn,
-    root: PinRoot,
-    options: &UnpinOptions,
-    audit: &RequestRecord,
-) -> Done {
-    match served.node.pin_set().remove_audited(Some(turn), root, options, audit).await {
+pub(crate) async fn remove(served: &Served, turn: Turn, root: PinRoot, options: &UnpinOptions) -> Done {
+    match served.node.pin_set().remove_in(Some(turn), root, options).await {
         Ok(removed) => Ok((removed.position, GraphAnswer::PinsRemoved { widest: removed.value })),
         Err(error) => refused(served, error),
     }

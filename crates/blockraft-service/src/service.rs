@@ -123,10 +123,7 @@ impl Service {
         let frame = match request {
             Ok(AnyRequest::Basic(request)) => operations::perform(served, client, &mut share, request).await.encode(),
             Ok(AnyRequest::PutTimes) => served.node.put_times().encode(),
-            Ok(AnyRequest::Graph(request)) => {
-                let audit = records.as_ref().map(|records| records.audit.clone()).unwrap_or_default();
-                graphs::perform(served, client, request, &audit).await.encode()
-            }
+            Ok(AnyRequest::Graph(request)) => graphs::perform(served, client, request).await.encode(),
             Ok(AnyRequest::PutProgress(request)) => {
                 PutProgress { delivered_bytes: served.node.put_progress(&request.multihashes) }.encode()
             }

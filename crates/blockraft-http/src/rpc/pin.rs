@@ -114,7 +114,7 @@ pub(crate) async fn rm(call: Call) -> Result<Response, Failure> {
     let (options, mut seen) = (UnpinOptions::new(extents).exact_cid(), BTreeSet::new());
     for cid in &roots {
         let is_repeated = !seen.insert(PinRoot::for_cid(cid).vertex());
-        match set.remove_audited(None, PinRoot::for_cid(cid), &options, &call.record).await.map(|answer| answer.value) {
+        match set.remove(cid, &options).await.map(|answer| answer.value) {
             Ok(Some(_)) => {}
             Ok(None) | Err(PinError::Kept) if is_repeated => {}
             Ok(None) => return Err(not_pinned()),
@@ -128,7 +128,8 @@ pub(crate) async fn rm(call: Call) -> Result<Response, Failure> {
 
 /// Fails if the catalog would now refuse to unpin `cid`.
 async fn check_removable(node: &Node, set: &PinSet, cid: &Cid, extents: UnpinExtents) -> Result<(), Failure> {
-    let (pins, mut widest) = (set.of(cid).await?, None);
+    let pins = own_pins(set, cid).await?;
+    let mut widest = None;
     for pin in &pins {
         if let Some(name) = pin.name.kept_reference().and_then(|name| Label::new(name).ok())
             && let Some(retention) = node.retention(name).await?.value

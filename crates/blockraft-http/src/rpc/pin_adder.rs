@@ -81,8 +81,8 @@ impl PinAdder {
     /// Keeps the text up to date that a client gets at its timeout.
     async fn explain_timeout(&self, root: &Cid, pin: PinId) -> Infallible {
         let goes_on = format!(
-            "the fetch of {root} continues in the background; `ipfs pin rm` cancels it, but also removes all other pins \
-             of this CID that you can list"
+            "the fetch of {root} continues in the background; `ipfs pin rm` cancels it, but also removes your other pins \
+             of this CID"
         );
         self.deadline.remark(Some(goes_on.clone()));
         loop {

@@ -74,9 +74,11 @@ async fn a_removal_names_the_owners_that_lost_pins() {
     let (node, cid) = (&site.access.node, site.add_block(Codec::RAW, "kept").await);
     let alice: Owner = "alice".parse().unwrap();
     node.set_owner(None, alice.clone(), OwnerUpdate::default()).await.unwrap();
-    node.pin_set().of_owner(alice).add(&cid, &PinOptions::default()).await.unwrap();
-    assert_eq!(ask(site.api, "POST", &format!("/api/v0/pin/rm?arg={cid}"), &[]).await.status, 200);
-    let line = format!(r#"who="local" action="pin/rm" objects=["{cid}"] outcome="done" owners=["alice"]"#);
+    node.pin_set().of_owner(alice).add(&cid, &PinOptions::default().named("a")).await.unwrap();
+    let path = format!("/pins/{}", node.pin_set().of(&cid).await.unwrap()[0].id.unwrap());
+    let answer = ask(site.api, "DELETE", &format!("{path}?owner=alice"), &[]).await;
+    assert_eq!((answer.status, answer.header("blockraft-ignored")), (202, None));
+    let line = format!(r#"who="local" action="DELETE {path}" objects=["{cid}", "a"] outcome="done" owners=["alice"]"#);
     assert_eq!(trace.lines("audited"), [line]);
 }
 

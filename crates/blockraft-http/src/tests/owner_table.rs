@@ -120,7 +120,10 @@ async fn an_owner_neither_sees_nor_changes_the_things_of_others() {
     ] {
         assert_eq!(scene.attempt(&scene.admin, line).await.1, Some("told"), "{line}");
     }
-    for line in ["DELETE /pins/ID", "files/mkdir?arg=/a", "PUT /references/secret?cid=LEAF"] {
+    for line in ["DELETE /pins/ID", "DELETE /pins/ID?owner=bob", "pin/rm?arg=ROOT"] {
+        assert_ne!(scene.attempt(&scene.admin, line).await.1, Some("changed"), "{line}");
+    }
+    for line in ["DELETE /pins/ID?owner=alice", "files/mkdir?arg=/a", "PUT /references/secret?cid=LEAF"] {
         assert_eq!(scene.attempt(&scene.admin, line).await.1, Some("changed"), "{line}");
     }
 }
@@ -181,6 +184,7 @@ const ROUTES: &[(&str, &str, Statuses)] = &[
     ("/pins", "/pins?cid=ROOT", &[("GET", 200), ("POST", 202)]),
     ("/pins", "/pins?name=secret", &[("GET", 200), ("POST", 202)]),
     ("/pins/{requestid}", "/pins/ID", &[("GET", 404), ("POST", 404), ("DELETE", 404)]),
+    ("/pins/{requestid}", "/pins/ID?owner=alice", &[("GET", 404), ("POST", 404), ("DELETE", 404)]),
     ("/page/pins", "/page/pins", &[("GET", 200)]),
     ("/page/pins/{id}", "/page/pins/ID", &[("DELETE", 404)]),
     ("/page/pins/{id}", "/page/pins/recursive-ROOT", &[("DELETE", 404)]),

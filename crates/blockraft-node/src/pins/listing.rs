@@ -12,7 +12,6 @@ use blockraft_catalog::{
 use blockraft_member::consistency::Consistency;
 
 use crate::answer::Answer;
-use crate::node::Node;
 use crate::pins::options::mode_of;
 use crate::pins::pin_info::PinInfo;
 use crate::pins::pin_set::PinSet;
@@ -151,15 +150,8 @@ impl PinSet {
     }
 }
 
-impl Node {
-    /// The pins whose root matches, the oldest first, as of now.
-    pub(crate) async fn pins_of(&self, root: PinRoot) -> Result<Answer<Vec<PinInfo>>, ReadError> {
-        self.pin_set().pins_named(root, PinNames::All).await
-    }
-}
-
 impl PinSet {
-    /// Likewise, with certain names. One name selects no pin of another owner.
+    /// The pins with a matching root and name, the oldest first, as of now. One name selects no pin of another owner.
     pub(crate) async fn pins_named(&self, root: PinRoot, names: PinNames) -> Result<Answer<Vec<PinInfo>>, ReadError> {
         let owner = self.owner.clone();
         self.node

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use async_trait::async_trait;
 use blockraft_blocks::Cid;
-use blockraft_catalog::{Lack, Outcome, Owner, PinId, PinRoot, ReferenceChange, RequestCommand};
+use blockraft_catalog::{Lack, Outcome, Owner, PinRoot, ReferenceChange, RequestCommand};
 use blockraft_files::{Keeper, inlines_links};
 use blockraft_types::{ImportId, Position, Turn};
 use blockraft_wire::client::graph::PinExtent;
@@ -20,7 +20,6 @@ use crate::pins::graph::PinError;
 use crate::pins::options::{extent_of, new_pin, selection};
 use crate::pins::pin_info::PinInfo;
 use crate::pins::references::{PublishError, published};
-use crate::request_record::RequestRecord;
 
 /// The pins of the cluster, through one node. Pinned blocks can be neither deleted nor collected.
 ///
@@ -111,8 +110,8 @@ impl PinSet {
 
     /// Removes pins of `root`, also incomplete ones. Tells the widest extent among the pins; `None` if there was none.
     ///
-    /// The blocks of a large graph become collectable a while after the answer. A set without an owner also removes the
-    /// pins of owners, unless the options have a name or a successor.
+    /// The blocks of a large graph become collectable a while after the answer. Only the set's own pins are removed: a
+    /// set without an owner leaves the pins of all owners alone.
     ///
     /// # Errors
     /// See [`PinError`].
@@ -130,33 +129,11 @@ impl PinSet {
         root: PinRoot,
         options: &UnpinOptions,
     ) -> Result<Answer<Option<PinExtent>>, PinError> {
-        self.remove_audited(turn, root, options, &RequestRecord::default()).await
+        let Answer { value, position } = self.remove_own_in(turn, root, options).await?;
+        Ok(Answer { value: value.widest, position })
     }
 
-    /// Likewise, and tells `record` which other owners have lost pins. Only for the node's front ends.
-    #[doc(hidden)]
-    pub async fn remove_audited(
-        &self,
-        turn: Option<Turn>,
-        root: PinRoot,
-        options: &UnpinOptions,
-        record: &RequestRecord,
-    ) -> Result<Answer<Option<PinExtent>>, PinError> {
-        let selection = selection(root, options)?;
-        let pins = self.pins_named(selection.root, selection.names.clone()).await?;
-        let foreign = pins.value.iter().filter(|pin| record.is_on() && !self.owns(pin));
-        let foreign: Vec<(PinId, Owner)> = foreign.filter_map(|pin| pin.id.zip(pin.owner.clone())).collect();
-        let known = pins.value.iter().filter_map(|pin| pin.id).collect();
-        let Answer { value, position } = self.remove_pins(turn, RequestCommand::RemovePins(selection), known).await?;
-        if value.is_some() && !foreign.is_empty() {
-            let left = self.node.pins_of(PinRoot::any(root.vertex())).await.map(|left| left.value).unwrap_or_default();
-            let left: BTreeSet<PinId> = left.iter().filter_map(|pin| pin.id).collect();
-            record.affects(foreign.iter().filter(|(id, _)| !left.contains(id)).map(|(_, owner)| owner));
-        }
-        Ok(Answer { value: value.map(extent_of), position })
-    }
-
-    /// Removes pins like [`remove_in`](Self::remove_in). A set without an owner removes only pins without an owner.
+    /// Removes pins like [`remove_in`](Self::remove_in), and also names the owners whose pins of `root` remain.
     ///
     /// # Errors
     /// See [`PinError`].

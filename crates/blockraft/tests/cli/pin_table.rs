@@ -10,6 +10,7 @@
 
 use blockraft_node::PinExtent::{self, Direct, Recursive};
 
+use self::Holder::{Alice, Bob, Operator};
 use self::Name::{Deep, Holed, Identity, Inlined, Late, Leaf, Left, LeftV0, Right, Shared};
 use self::Step::{Add, CollectionKeeps, Covering, Kubo, List, Native, Put, Remove};
 use crate::pin_fronts::Removal::{self, DirectOnly, Named, Plain};
@@ -247,5 +248,54 @@ pub(crate) const SCENARIOS: &[(&str, &[Step])] = &[
         ],
     ),
 ];
+
+/// The sender of a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Caller {
+    /// Has a token without an owner, or client credentials.
+    Operator,
+    /// Has a token of the tenant Alice, or passes `--owner alice`.
+    Tenant,
+    /// Sends no token to a cluster that has tokens.
+    WithoutToken,
+    /// Sends no token to a cluster that has none.
+    Local,
+}
+
+/// Whose pin it is. The operator's pins have no owner.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Holder {
+    Operator,
+    Alice,
+    Bob,
+}
+
+/// The pin that a removal asks for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Target {
+    /// By its CID, or by its id where the front end needs one.
+    PinOf(Holder),
+    /// Likewise, and the request names the owner.
+    NamedOwner(Holder),
+}
+
+/// The pins of one CID before and after a removal.
+pub(crate) const REMOVALS: &[(Caller, &[Holder], Target, &[Holder])] = &[
+    (Caller::Operator, ALL, Target::PinOf(Operator), TENANTS),
+    (Caller::Operator, TENANTS, Target::PinOf(Bob), TENANTS),
+    (Caller::Operator, ALL, Target::NamedOwner(Bob), &[Operator, Alice]),
+    (Caller::Tenant, ALL, Target::PinOf(Alice), &[Operator, Bob]),
+    (Caller::Tenant, &[Operator, Bob], Target::PinOf(Bob), &[Operator, Bob]),
+    (Caller::Tenant, &[Operator, Bob], Target::PinOf(Operator), &[Operator, Bob]),
+    (Caller::Tenant, ALL, Target::NamedOwner(Bob), ALL),
+    (Caller::WithoutToken, ALL, Target::PinOf(Operator), ALL),
+    (Caller::WithoutToken, ALL, Target::NamedOwner(Bob), ALL),
+    (Caller::Local, ALL, Target::PinOf(Operator), TENANTS),
+    (Caller::Local, TENANTS, Target::PinOf(Bob), TENANTS),
+    (Caller::Local, ALL, Target::NamedOwner(Bob), &[Operator, Alice]),
+];
+
+const ALL: &[Holder] = &[Operator, Alice, Bob];
+const TENANTS: &[Holder] = &[Alice, Bob];
 
 const LEFT_GRAPH: &[Name] = &[Left, Leaf, Shared, Deep];

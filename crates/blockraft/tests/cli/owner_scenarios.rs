@@ -1,0 +1,178 @@
+//! Runs the table's rules about owners through each front end, for each caller.
+
+use std::cell::Cell;
+use std::net::SocketAddr;
+
+use blockraft_blocks::{Block, Cid, Codec, HashCode};
+use blockraft_client::{Client, ClientConfig, PinOptions, PinSet, UnpinOptions};
+use blockraft_wire::client::{PinRow, PinSearch};
+use serde_json::json;
+use tokio::runtime::Runtime;
+
+use crate::harness::{LoneNode, PATIENCE, wait_until};
+use crate::http_client::HttpClient;
+use crate::pin_table::{Caller, Holder, REMOVALS, Target};
+
+#[test]
+fn a_removal_takes_only_the_callers_pins_unless_it_names_an_owner() {
+    let scene = Scene::start();
+    for caller in CALLERS {
+        let http = scene.http(caller);
+        for &(_, before, target, after) in REMOVALS.iter().filter(|row| row.0 == caller) {
+            for front in REMOVAL_FRONTS.into_iter().filter(|front| front.can_express(caller, target)) {
+                let cid = scene.block();
+                for holder in before {
+                    scene.runtime.block_on(scene.pins(*holder).add(&cid, &PinOptions::default().named("a"))).unwrap();
+                }
+                scene.remove(front, caller, &http, &cid, target);
+                let expected = if front == RemovalFront::BlockRm { before } else { after };
+                // A replaced pin may be released after the response.
+                let what = format!("the pins of {expected:?} after {front:?} of {target:?} by {caller:?}");
+                wait_until(&what, PATIENCE, || scene.holders(&cid) == expected);
+            }
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum RemovalFront {
+    Client,
+    CommandLine,
+    /// Also Unpin in the console's file browser.
+    PinRm,
+    PinUpdate,
+    BlockRm,
+    ServiceDelete,
+    ServiceReplace,
+    /// Unpin in a row of the console's pin list, which shows the owner.
+    ConsoleRow,
+}
+
+impl RemovalFront {
+    fn can_express(self, caller: Caller, target: Target) -> bool {
+        let names_owner = matches!(target, Target::NamedOwner(_));
+        match self {
+            Self::Client | Self::CommandLine => caller == Caller::Operator || caller == Caller::Tenant && !names_owner,
+            Self::PinRm | Self::PinUpdate | Self::BlockRm => !names_owner,
+            Self::ServiceDelete | Self::ServiceReplace => true,
+            Self::ConsoleRow => caller == Caller::Tenant || target != Target::PinOf(Holder::Bob),
+        }
+    }
+}
+
+/// A node with the tenants Alice and Bob, and without tokens at first.
+struct Scene {
+    client: Client,
+    runtime: Runtime,
+    node: LoneNode,
+    address: SocketAddr,
+    blocks: Cell<u32>,
+}
+
+impl Scene {
+    fn start() -> Self {
+        let (node, http) = LoneNode::start_with_http();
+        node.done(&["owner", "set", "alice", "--ref", "www"]);
+        node.done(&["owner", "set", "bob"]);
+        let config = ClientConfig::load(&node.folder().join("blockraft-data/client")).unwrap();
+        let runtime = Runtime::new().unwrap();
+        let client = runtime.block_on(Client::connect(config)).unwrap();
+        Self { client, runtime, node, address: http.address, blocks: Cell::new(0) }
+    }
+
+    /// Creates the caller's token, if it has one.
+    fn http(&self, caller: Caller) -> HttpClient {
+        let arguments = match caller {
+            Caller::Local | Caller::WithoutToken => return HttpClient::at(self.address),
+            Caller::Operator => ["token", "add", "ops", "--scope", "admin"],
+            Caller::Tenant => ["token", "add", "laptop", "--owner", "alice"],
+        };
+        let added = self.node.run(&arguments);
+        assert_eq!(added.code, 0, "{}", added.stderr);
+        HttpClient::at(self.address).with_token(added.text().trim())
+    }
+
+    /// Stores a new block.
+    fn block(&self) -> Cid {
+        self.blocks.set(self.blocks.get() + 1);
+        let block = Block::hash(HashCode::Sha2_256, format!("block {}", self.blocks.get()).into_bytes());
+        let cid = block.cid(Codec::RAW);
+        self.runtime.block_on(self.client.put(block)).unwrap();
+        cid
+    }
+
+    fn pins(&self, holder: Holder) -> PinSet {
+        owner_of(holder).into_iter().fold(self.client.pin_set(), PinSet::of_owner)
+    }
+
+    fn rows(&self, cid: &Cid) -> Vec<PinRow> {
+        let mut search = PinSearch::default();
+        search.text = cid.to_string();
+        self.runtime.block_on(self.client.pin_set().search(&search)).unwrap().pins
+    }
+
+    fn holders(&self, cid: &Cid) -> Vec<Holder> {
+        let mut holders = Vec::from_iter(self.rows(cid).iter().map(holder_of));
+        holders.sort();
+        holders
+    }
+
+    /// Asks for a removal, which may be refused.
+    fn remove(&self, front: RemovalFront, caller: Caller, http: &HttpClient, cid: &Cid, target: Target) {
+        let (holder, author, query) = match target {
+            Target::NamedOwner(holder) => (holder, holder, format!("?owner={}", owner_of(holder).unwrap())),
+            Target::PinOf(holder) if caller == Caller::Tenant => (holder, Holder::Alice, String::new()),
+            Target::PinOf(holder) => (holder, Holder::Operator, String::new()),
+        };
+        let id = self.rows(cid).into_iter().find(|row| holder_of(row) == holder).unwrap().id.unwrap();
+        let reply = match front {
+            RemovalFront::Client => {
+                self.runtime.block_on(self.pins(author).remove(cid, &UnpinOptions::default())).unwrap();
+                return;
+            }
+            RemovalFront::CommandLine => {
+                let text = cid.to_string();
+                let mut arguments = vec!["pin", "rm", text.as_str()];
+                arguments.extend(owner_of(author).into_iter().flat_map(|owner| ["--owner", owner]));
+                self.node.done(&arguments);
+                return;
+            }
+            RemovalFront::PinRm => http.rpc(&format!("pin/rm?arg={cid}")),
+            RemovalFront::PinUpdate => http.rpc(&format!("pin/update?arg={cid}&arg={}", self.block())),
+            RemovalFront::BlockRm => http.rpc(&format!("block/rm?arg={cid}&force=true")),
+            RemovalFront::ServiceDelete => http.request(&format!("DELETE /pins/{id}{query}"), None),
+            RemovalFront::ServiceReplace => {
+                http.request(&format!("POST /pins/{id}{query}"), Some(&json!({ "cid": self.block().to_string() })))
+            }
+            RemovalFront::ConsoleRow => http.request(&format!("DELETE /page/pins/{id}"), None),
+        };
+        assert_eq!(reply.status == 401, caller == Caller::WithoutToken, "{front:?} {caller:?}: {}", reply.text());
+    }
+}
+
+const fn owner_of(holder: Holder) -> Option<&'static str> {
+    match holder {
+        Holder::Operator => None,
+        Holder::Alice => Some("alice"),
+        Holder::Bob => Some("bob"),
+    }
+}
+
+fn holder_of(row: &PinRow) -> Holder {
+    let holders = [Holder::Operator, Holder::Alice, Holder::Bob];
+    holders.into_iter().find(|holder| owner_of(*holder) == row.owner.as_deref()).unwrap()
+}
+
+/// In this order, because the first token ends the access without one.
+const CALLERS: [Caller; 4] = [Caller::Local, Caller::Operator, Caller::Tenant, Caller::WithoutToken];
+
+const REMOVAL_FRONTS: [RemovalFront; 8] = [
+    RemovalFront::Client,
+    RemovalFront::CommandLine,
+    RemovalFront::PinRm,
+    RemovalFront::PinUpdate,
+    RemovalFront::BlockRm,
+    RemovalFront::ServiceDelete,
+    RemovalFront::ServiceReplace,
+    RemovalFront::ConsoleRow,
+];
