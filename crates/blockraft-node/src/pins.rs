@@ -20,6 +20,7 @@ pub(crate) mod placing;
 pub(crate) mod reference_times;
 pub(crate) mod references;
 pub(crate) mod replacing;
+pub(crate) mod rollback;
 pub(crate) mod scope;
 pub(crate) mod search;
 pub(crate) mod sharing;

@@ -49,12 +49,16 @@ impl PinSet {
         turn: Option<Turn>,
         command: RequestCommand,
     ) -> Result<(GraphOutcome, Position), WriteError> {
-        Box::pin(self.node.request(turn, self.authored(command))).await
+        Box::pin(self.node.request_by(self.author(), turn, command)).await
     }
 
     pub(crate) fn authored(&self, command: RequestCommand) -> RequestCommand {
+        command.by(self.author())
+    }
+
+    fn author(&self) -> Author {
         let mut author = Author::new(self.owner.clone(), self.time.unwrap_or_else(|| self.node.cluster_time().now()));
         author.expires = self.expires;
-        command.by(author)
+        author
     }
 }

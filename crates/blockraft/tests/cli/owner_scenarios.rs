@@ -4,14 +4,14 @@ use std::cell::Cell;
 use std::net::SocketAddr;
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
-use blockraft_client::{Client, ClientConfig, PinOptions, PinSet, UnpinOptions};
+use blockraft_client::{Client, ClientConfig, Consistency, PinOptions, PinSet, UnpinOptions};
 use blockraft_wire::client::{PinRow, PinSearch};
 use serde_json::json;
 use tokio::runtime::Runtime;
 
 use crate::harness::{LoneNode, PATIENCE, wait_until};
 use crate::http_client::HttpClient;
-use crate::pin_table::{Caller, Holder, REMOVALS, Target};
+use crate::pin_table::{Caller, Holder, REMOVALS, ROLLBACKS, Target};
 
 #[test]
 fn a_removal_takes_only_the_callers_pins_unless_it_names_an_owner() {
@@ -32,6 +32,55 @@ fn a_removal_takes_only_the_callers_pins_unless_it_names_an_owner() {
             }
         }
     }
+}
+
+#[test]
+fn a_rollback_keeps_the_tenant_of_the_version() {
+    let scene = Scene::start();
+    scene.node.done(&["ref", "keep", "www", "3"]);
+    let alice = scene.http(Caller::Tenant);
+    for &(caller, is_allowed) in ROLLBACKS {
+        let http = scene.http(caller);
+        let mut fronts = vec![RollbackFront::Console];
+        if caller == Caller::Operator {
+            fronts.extend([RollbackFront::RefSet, RollbackFront::RefSetWithoutPin]);
+        }
+        for front in fronts {
+            let old = scene.deploy(&alice);
+            let new = scene.deploy(&alice);
+            let text = old.to_string();
+            match front {
+                RollbackFront::Console => {
+                    let reply = http.request(&format!("PUT /references/www?cid={old}&expect={new}"), None);
+                    assert_eq!(reply.status, if is_allowed { 200 } else { 401 }, "{caller:?}: {}", reply.text());
+                }
+                RollbackFront::RefSet => drop(scene.node.done(&["ref", "set", "www", &text])),
+                RollbackFront::RefSetWithoutPin => drop(scene.node.done(&["ref", "set", "www", &text, "--no-pin"])),
+            }
+            assert_eq!(scene.live().as_ref(), Some(if is_allowed { &old } else { &new }), "{front:?} {caller:?}");
+            assert_eq!([scene.holders(&old), scene.holders(&new)], [[Holder::Alice]; 2], "{front:?} {caller:?}");
+        }
+    }
+}
+
+#[test]
+fn the_operator_can_roll_back_to_the_version_of_a_tenant_that_may_no_longer_deploy() {
+    let scene = Scene::start();
+    scene.node.done(&["ref", "keep", "www", "3"]);
+    let alice = scene.http(Caller::Tenant);
+    let old = scene.deploy(&alice);
+    scene.deploy(&alice);
+    scene.node.done(&["owner", "set", "alice", "--no-ref", "www"]);
+    scene.node.done(&["ref", "set", "www", &old.to_string()]);
+    assert_eq!(scene.holders(&old), [Holder::Operator]);
+    assert_eq!(scene.live(), Some(old));
+}
+
+#[derive(Clone, Copy, Debug)]
+enum RollbackFront {
+    Console,
+    RefSet,
+    RefSetWithoutPin,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -66,7 +115,7 @@ struct Scene {
     runtime: Runtime,
     node: LoneNode,
     address: SocketAddr,
-    blocks: Cell<u32>,
+    counter: Cell<u32>,
 }
 
 impl Scene {
@@ -77,15 +126,20 @@ impl Scene {
         let config = ClientConfig::load(&node.folder().join("blockraft-data/client")).unwrap();
         let runtime = Runtime::new().unwrap();
         let client = runtime.block_on(Client::connect(config)).unwrap();
-        Self { client, runtime, node, address: http.address, blocks: Cell::new(0) }
+        Self { client, runtime, node, address: http.address, counter: Cell::new(0) }
+    }
+
+    fn next_number(&self) -> u32 {
+        self.counter.replace(self.counter.get() + 1)
     }
 
     /// Creates the caller's token, if it has one.
     fn http(&self, caller: Caller) -> HttpClient {
+        let name = format!("token-{}", self.next_number());
         let arguments = match caller {
             Caller::Local | Caller::WithoutToken => return HttpClient::at(self.address),
-            Caller::Operator => ["token", "add", "ops", "--scope", "admin"],
-            Caller::Tenant => ["token", "add", "laptop", "--owner", "alice"],
+            Caller::Operator => ["token", "add", name.as_str(), "--scope", "admin"],
+            Caller::Tenant => ["token", "add", name.as_str(), "--owner", "alice"],
         };
         let added = self.node.run(&arguments);
         assert_eq!(added.code, 0, "{}", added.stderr);
@@ -94,8 +148,7 @@ impl Scene {
 
     /// Stores a new block.
     fn block(&self) -> Cid {
-        self.blocks.set(self.blocks.get() + 1);
-        let block = Block::hash(HashCode::Sha2_256, format!("block {}", self.blocks.get()).into_bytes());
+        let block = Block::hash(HashCode::Sha2_256, format!("block {}", self.next_number()).into_bytes());
         let cid = block.cid(Codec::RAW);
         self.runtime.block_on(self.client.put(block)).unwrap();
         cid
@@ -115,6 +168,18 @@ impl Scene {
         let mut holders = Vec::from_iter(self.rows(cid).iter().map(holder_of));
         holders.sort();
         holders
+    }
+
+    /// Stores a new version of `www`, and deploys it.
+    fn deploy(&self, http: &HttpClient) -> Cid {
+        let cid = self.block();
+        http.request(&format!("PUT /references/www?cid={cid}"), None).done();
+        cid
+    }
+
+    fn live(&self) -> Option<Cid> {
+        let found = self.runtime.block_on(self.client.reference("www", Consistency::Linearizable)).unwrap();
+        found.map(|reference| reference.current.target)
     }
 
     /// Asks for a removal, which may be refused.

@@ -295,6 +295,10 @@ pub(crate) const REMOVALS: &[(Caller, &[Holder], Target, &[Holder])] = &[
     (Caller::Local, ALL, Target::NamedOwner(Bob), &[Operator, Alice]),
 ];
 
+/// Whether a caller can roll a reference back to an earlier version of Alice. All versions remain hers.
+pub(crate) const ROLLBACKS: &[(Caller, bool)] =
+    &[(Caller::Operator, true), (Caller::Tenant, true), (Caller::WithoutToken, false)];
+
 const ALL: &[Holder] = &[Operator, Alice, Bob];
 const TENANTS: &[Holder] = &[Alice, Bob];
 
