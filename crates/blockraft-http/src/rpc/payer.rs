@@ -5,6 +5,7 @@ use std::sync::Arc;
 use blockraft_node::{Account, PinSet, Upload, UploadKind};
 
 /// Starts the uploads of a call.
+#[derive(Clone)]
 pub(crate) struct Payer {
     pub(crate) pins: PinSet,
     /// `None` without an owner and a quota.

@@ -33,7 +33,8 @@ pub(crate) async fn add(call: Call) -> Result<Response, Failure> {
     let options = pins::options(extent, call.query.text("name"))?;
     let (paths, progress) = (call.query.some_arguments()?, call.query.flag("progress", false)?);
     let adder = PinAdder::of(&call)?;
-    let may_renew = call.expiry()?.is_some() && options.name.is_empty() && extent == PinExtent::Recursive;
+    let expires = call.expiry()?;
+    let may_renew = expires.is_some() && options.name.is_empty() && extent == PinExtent::Recursive;
     call.stream(Form::Lines, |output| async move {
         let (mut pinned, mut blocks) = (Vec::new(), 0_u64);
         let mut failures = BatchFailures::of(paths.len());
@@ -43,7 +44,7 @@ pub(crate) async fn add(call: Call) -> Result<Response, Failure> {
                 if may_renew && Box::pin(renew_unnamed_request(&adder, &set, &cid, &options)).await? {
                     return Ok(());
                 }
-                adder.add(&cid, &options).await
+                Box::pin(add_or_rename(&adder, &set, expires, &cid, &options)).await
             };
             let watch = async {
                 loop {
@@ -69,6 +70,35 @@ pub(crate) async fn add(call: Call) -> Result<Response, Failure> {
         output.line(&json!({ "Pins": pinned })).await
     })
     .await
+}
+
+/// Sets a pin. As in Kubo, a new name replaces the caller's `public/` names of this CID, which ends their sharing.
+///
+/// Pins with other names remain, because other programs may rely on them.
+async fn add_or_rename(
+    adder: &PinAdder,
+    set: &PinSet,
+    expires: Option<u64>,
+    cid: &Cid,
+    options: &PinOptions,
+) -> Result<(), Failure> {
+    let mut renamed = if options.name.is_empty() { Vec::new() } else { own_pins(set, cid).await? };
+    renamed.retain(|pin| is_marked(pin) && pin.name.as_str() != options.name && pin.extent <= options.extent);
+    if renamed.is_empty() {
+        return adder.add(cid, options).await;
+    }
+    // A new name never shortens the life of a pin.
+    let expires = expires.and_then(|asked| renamed.iter().try_fold(asked, |last, pin| Some(last.max(pin.expires?))));
+    adder.clone().expiring(expires).add(cid, options).await?;
+    for PinInfo { name, extent, .. } in renamed {
+        let mut old = UnpinOptions::new(UnpinExtents::Only(extent)).named(name).exact_cid();
+        if extent == PinExtent::Recursive {
+            // A concurrent rename may have removed the new pin.
+            old = old.if_pinned(cid.clone());
+        }
+        set.clone().expiring(expires).remove(cid, &old).await?;
+    }
+    Ok(())
 }
 
 /// Renews the caller's expiring unnamed request to `/pins`, if there is one. Returns whether no other pin is needed.

@@ -18,6 +18,7 @@ use crate::rpc::payer::Payer;
 use crate::rpc::pins::{explained, failure};
 
 /// Sets pins for one call.
+#[derive(Clone)]
 pub(crate) struct PinAdder {
     set: PinSet,
     payer: Payer,

@@ -95,7 +95,8 @@ impl<'front> Scene<'front> {
         match step {
             Step::Native(steps) if *rules == Rules::Native => self.run(steps),
             Step::Kubo(steps) if *rules == Rules::Kubo => self.run(steps),
-            Step::Native(_) | Step::Kubo(_) => Vec::new(),
+            Step::Rpc(steps) if is_rpc => self.run(steps),
+            Step::Native(_) | Step::Kubo(_) | Step::Rpc(_) => Vec::new(),
             Step::Put(name) => {
                 front.put(vec![&blocks[&name]]);
                 Vec::new()

@@ -12,7 +12,7 @@ use blockraft_node::PinExtent::{self, Direct, Recursive};
 
 use self::Holder::{Alice, Bob, Operator};
 use self::Name::{Deep, Holed, Identity, Inlined, Late, Leaf, Left, LeftV0, Right, Shared};
-use self::Step::{Add, CollectionKeeps, Covering, Kubo, List, Native, Put, Remove};
+use self::Step::{Add, CollectionKeeps, Covering, Kubo, List, Native, Put, Remove, Rpc};
 use crate::pin_fronts::Removal::{self, DirectOnly, Named, Plain};
 use crate::pin_fronts::Said::{self, AlreadyPinned, Incomplete, NotPinned, Pinned, PinnedRecursively, Unpinned};
 
@@ -49,6 +49,8 @@ pub(crate) enum Step {
     Native(&'static [Self]),
     /// Steps under Kubo's rules only.
     Kubo(&'static [Self]),
+    /// Steps through the RPC only.
+    Rpc(&'static [Self]),
 }
 
 pub(crate) const SCENARIOS: &[(&str, &[Step])] = &[
@@ -129,6 +131,18 @@ pub(crate) const SCENARIOS: &[(&str, &[Step])] = &[
             CollectionKeeps(LEFT_GRAPH),
             Remove(Left, Plain, Unpinned),
             List(&[]),
+            CollectionKeeps(&[]),
+        ],
+    ),
+    (
+        "a new name through the RPC ends the sharing",
+        &[
+            Add(Left, Recursive, "public/report", Pinned),
+            Add(Left, Recursive, "report", Pinned),
+            Native(&[List(&[(Left, Recursive, "public/report"), (Left, Recursive, "report")])]),
+            Rpc(&[List(&[(Left, Recursive, "report")])]),
+            CollectionKeeps(LEFT_GRAPH),
+            Remove(Left, Plain, Unpinned),
             CollectionKeeps(&[]),
         ],
     ),

@@ -188,7 +188,8 @@ async fn no_other_name_or_type_hides_a_mark() {
     for recursive in [true, false] {
         let (root, _) = add(&served, b"a file of more than ten bytes").await;
         served.post(&format!("pin/add?arg={root}&name=public/report&recursive={recursive}")).await.json();
-        served.post(&format!("pin/add?arg={root}&name=private/report")).await.json();
+        let private = PinOptions::default().named("private/report").exact_cid();
+        served.node.pin_set().add(&root.parse().unwrap(), &private).await.unwrap();
         for (query, name) in [("names", "public"), ("name=public/", "public"), ("name=priv", "private")] {
             for argument in [String::new(), format!("&arg={root}")] {
                 let listed = served.post(&format!("pin/ls?{query}{argument}")).await.json();
@@ -197,6 +198,22 @@ async fn no_other_name_or_type_hides_a_mark() {
         }
         served.post(&format!("pin/rm?arg={root}")).await.json();
     }
+}
+
+#[tokio::test]
+async fn a_new_name_replaces_only_public_names_and_shortens_no_life() {
+    let served = serve().await;
+    let (root, _) = add(&served, b"a file of more than ten bytes").await;
+    let pins = async || {
+        let pins = served.node.pin_set().of(&root.parse().unwrap()).await.unwrap();
+        Vec::from_iter(pins.iter().map(|pin| format!("{}:{:?}", pin.name, pin.expires)))
+    };
+    for name in ["backup", "public/a", "public/a", "", "public/b"] {
+        served.post(&format!("pin/add?arg={root}&name={name}")).await.json();
+    }
+    assert_eq!(pins().await, ["backup:None", ":None", "public/b:None"]);
+    served.post(&format!("pin/add?arg={root}&name=private&expire-in=1h")).await.json();
+    assert_eq!(pins().await, ["backup:None", ":None", "private:None"]);
 }
 
 #[tokio::test]
