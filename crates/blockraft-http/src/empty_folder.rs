@@ -10,15 +10,23 @@ use blockraft_files::{AccessError, BlockAccess, MemoryBudget};
 use blockraft_node::{Consistency, Node, Upload};
 
 use crate::node_access::NodeAccess;
+use crate::read_filter::ReadFilter;
 
 /// The stored blocks, and the empty folder. Whoever links to a block needs [`stored`](Self::stored).
 #[derive(Clone, Debug)]
 pub(crate) struct ReadAccess {
     pub(crate) node: Node,
     pub(crate) consistency: Consistency,
+    /// Refuses the bytes of denied blocks.
+    pub(crate) filter: ReadFilter,
 }
 
 impl ReadAccess {
+    /// Access to all blocks, whatever the denylists say.
+    pub(crate) fn unfiltered(node: Node, consistency: Consistency) -> Self {
+        Self { node, consistency, filter: ReadFilter::default() }
+    }
+
     pub(crate) fn stored(&self) -> NodeAccess {
         NodeAccess { node: self.node.clone(), consistency: self.consistency }
     }
@@ -39,6 +47,7 @@ impl BlockAccess for ReadAccess {
     }
 
     async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
+        self.filter.check_blocks(names).map_err(|blocked| AccessError::new("reading a block", blocked))?;
         let found = self.stored().get_blocks(names).await?;
         Ok(found.into_iter().zip(names).map(|(found, name)| found.or_else(|| block(name))).collect())
     }

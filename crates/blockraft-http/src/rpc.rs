@@ -143,6 +143,10 @@ async fn run(command: &str, signature: &Signature, call: Call) -> Result<Respons
         call
     };
     signature.count_arguments(&call.query)?;
+    if reads_content(command) {
+        // Otherwise a member that lags, or has just started, would miss a takedown.
+        Box::pin(call.node().until_settings_hold()).await?;
+    }
     match command {
         "add" => add::add(pin_name::checked(call, "pin-name").await?).await,
         "block/get" => block::get(call).await,
@@ -204,6 +208,26 @@ async fn run(command: &str, signature: &Signature, call: Call) -> Result<Respons
 
 fn unknown() -> Response {
     (StatusCode::NOT_FOUND, "404 page not found\n").into_response()
+}
+
+/// Whether a command tells what is inside of blocks.
+fn reads_content(command: &str) -> bool {
+    matches!(
+        command,
+        "block/get"
+            | "block/stat"
+            | "cat"
+            | "dag/export"
+            | "dag/get"
+            | "dag/resolve"
+            | "dag/stat"
+            | "files/ls"
+            | "files/read"
+            | "get"
+            | "ls"
+            | "refs"
+            | "resolve"
+    )
 }
 
 /// Whether a command may get arguments in an upload: commands that store files have another use for uploads.

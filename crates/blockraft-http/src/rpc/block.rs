@@ -12,7 +12,7 @@ use crate::empty_folder;
 use crate::rpc::call::{Call, bytes_of, json};
 use crate::rpc::cid_text::CidText;
 use crate::rpc::failure::Failure;
-use crate::rpc::follow::block_at;
+use crate::rpc::follow::{block_at, readable_at};
 use crate::rpc::output::Form;
 use crate::rpc::payer::Payer;
 use crate::rpc::pin::name_of;
@@ -129,7 +129,7 @@ pub(crate) fn bad_option(error: impl std::error::Error) -> Failure {
 }
 
 pub(crate) async fn get(call: Call) -> Result<Response, Failure> {
-    let cid = block_at(&call.access(), call.query.argument()?).await?;
+    let cid = readable_at(&call.access(), call.query.argument()?).await?;
     let bytes = bytes_of(call.node(), &cid).await?;
     let mut pieces = match cid.multihash() {
         Some(name) => download_block(call.access(), *name, bytes),
@@ -146,7 +146,7 @@ pub(crate) async fn get(call: Call) -> Result<Response, Failure> {
 
 pub(crate) async fn stat(call: Call) -> Result<Response, Failure> {
     let text = call.cid_text()?;
-    let cid = block_at(&call.access(), call.query.argument()?).await?;
+    let cid = readable_at(&call.access(), call.query.argument()?).await?;
     // A writer may skip the upload of a block that it finds here, and then link to the block.
     if call.caller.may(Scope::Write) {
         let _is_readable_anyway = empty_folder::store(call.unpinned_upload(), &cid).await;

@@ -20,6 +20,7 @@ use crate::caller::{Caller, is_browser, is_forwarded};
 use crate::connections::patience::UPLOAD_PATIENCE;
 use crate::empty_folder::{self, ReadAccess};
 use crate::expiry;
+use crate::read_filter::ReadFilter;
 use crate::rpc::audit::outcome;
 use crate::rpc::cid_text::CidText;
 use crate::rpc::counterparts::NO_SWARM;
@@ -100,8 +101,10 @@ impl Call {
         self.node().swarm().ok_or_else(|| Failure::new(NO_SWARM))
     }
 
+    /// The blocks that no denylist has.
     pub(crate) fn access(&self) -> ReadAccess {
-        ReadAccess { node: self.served.node.clone(), consistency: Consistency::default() }
+        let filter = ReadFilter::new(self.served.denylist.clone());
+        ReadAccess { node: self.served.node.clone(), consistency: Consistency::default(), filter }
     }
 
     /// Stores blocks without a pin, which the caller's quota pays for.

@@ -14,7 +14,7 @@ use crate::rpc::block::size_of;
 use crate::rpc::call::Call;
 use crate::rpc::cid_text::CidText;
 use crate::rpc::failure::Failure;
-use crate::rpc::follow::block_at;
+use crate::rpc::follow::readable_at;
 use crate::rpc::output::{Form, Output};
 use crate::rpc::pins;
 use crate::rpc::upload::Upload;
@@ -110,7 +110,7 @@ impl Importing {
 
 pub(crate) async fn export(call: Call) -> Result<Response, Failure> {
     let access = call.access();
-    let root = block_at(&access, call.query.argument()?).await?;
+    let root = readable_at(&access, call.query.argument()?).await?;
     // An absent root is reported before the first byte of the file.
     size_of(&access.node, &root).await?;
     // So is a failing bucket: a broken connection tells no cause.

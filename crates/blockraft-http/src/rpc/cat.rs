@@ -7,7 +7,7 @@ use futures::StreamExt;
 
 use crate::rpc::call::Call;
 use crate::rpc::failure::Failure;
-use crate::rpc::follow::block_at;
+use crate::rpc::follow::readable_at;
 use crate::rpc::output::Form;
 
 pub(crate) async fn cat(call: Call) -> Result<Response, Failure> {
@@ -18,7 +18,7 @@ pub(crate) async fn cat(call: Call) -> Result<Response, Failure> {
     let length = if call.query.text("length") == Some("-1") { None } else { call.query.number("length")? };
     let (mut parts, mut total) = (Vec::new(), 0);
     for path in paths {
-        let cid = block_at(&access, &path).await?;
+        let cid = readable_at(&access, &path).await?;
         let content = open(&access, &cid).await.map_err(|error| match error {
             OpenError::Node(_) if cid.codec() != Codec::DAG_PB => Failure::from(error).about("unknown node type"),
             error => error.into(),

@@ -13,7 +13,7 @@ use crate::rpc::block::{bad_option, codec, size_of, store, whole};
 use crate::rpc::call::{Call, bytes_of, json};
 use crate::rpc::descent::{Descent, Repeats};
 use crate::rpc::failure::Failure;
-use crate::rpc::follow::{block_at, follow};
+use crate::rpc::follow::{follow, readable_at};
 use crate::rpc::output::Form;
 
 pub(crate) async fn put(call: Call) -> Result<Response, Failure> {
@@ -66,6 +66,7 @@ pub(crate) async fn get(call: Call) -> Result<Response, Failure> {
 
 /// Reads a block, and reserves memory for it and for its text. Holds nothing while it waits for the memory.
 async fn block_with_memory(access: &ReadAccess, cid: &Cid) -> Result<(Bytes, Reservation), Failure> {
+    access.filter.check_cid(cid)?;
     let (budget, block) = (access.node.memory_budget(), bytes_of(&access.node, cid).await?);
     let bytes = block.len() * MEMORY_PER_BYTE;
     if let Some(memory) = budget.reserve_now(bytes) {
@@ -91,9 +92,10 @@ pub(crate) async fn stat(call: Call) -> Result<Response, Failure> {
         let (mut all, mut stats) = (CidMap::new(access.node.memory_budget()), Vec::new());
         let (mut unique_blocks, mut unique_bytes, mut all_bytes) = (0_u64, 0_u64, 0_u64);
         for path in paths {
-            let root = block_at(&access, &path).await?;
+            let root = readable_at(&access, &path).await?;
             let (mut blocks, mut bytes) = (0_u64, 0_u64);
-            let mut descent = Descent::new(access.node.clone(), Repeats::Skipped, u64::MAX);
+            let mut descent =
+                Descent::new(access.node.clone(), Repeats::Skipped, u64::MAX).filtered(access.filter.clone());
             descent.begin(&root)?;
             while let Some(found) = descent.next().await? {
                 let size = size_of(&access.node, &found.cid).await?;

@@ -11,6 +11,7 @@ use blockraft_node::Node;
 use bytes::Bytes;
 use tokio::task::coop::consume_budget;
 
+use crate::read_filter::ReadFilter;
 use crate::rpc::call::bytes_of;
 use crate::rpc::failure::Failure;
 use crate::rpc::repeat_limit::RepeatLimit;
@@ -18,6 +19,7 @@ use crate::rpc::repeat_limit::RepeatLimit;
 /// A walk as a sequence of links. Its state moves to temporary files as it grows.
 pub(crate) struct Descent {
     node: Node,
+    filter: ReadFilter,
     /// Links with their depths. Below the links of a block is the previous `parent`, with [`RETURN`] as its depth.
     pending: LinkStack,
     /// The block that has the next link.
@@ -58,7 +60,20 @@ impl Descent {
             Repeats::Skipped => Seen::Depths(CidMap::new(node.memory_budget())),
             Repeats::Followed => Seen::Counted(RepeatLimit::new(node.memory_budget())),
         };
-        Self { node, pending: LinkStack::default(), parent: None, seen, depth_max, has_names: false }
+        Self {
+            node,
+            filter: ReadFilter::default(),
+            pending: LinkStack::default(),
+            parent: None,
+            seen,
+            depth_max,
+            has_names: false,
+        }
+    }
+
+    /// Makes the walk fail where it would read the links of a denied block.
+    pub(crate) fn filtered(self, filter: ReadFilter) -> Self {
+        Self { filter, ..self }
     }
 
     pub(crate) fn with_names(self) -> Self {
@@ -89,6 +104,7 @@ impl Descent {
             }
             let parent = self.parent.clone().filter(|_| depth != 0);
             if !is_leaf(cid.codec()) && depth < self.depth_max {
+                self.filter.check_cid(&cid)?;
                 if let Some(parent) = &parent {
                     self.pending.push(parent, &[], RETURN)?;
                 }

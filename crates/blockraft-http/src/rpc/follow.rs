@@ -7,7 +7,6 @@ use blockraft_graph::dag_pb::PbNode;
 use blockraft_graph::node::UnixFsNode;
 use blockraft_graph::path::{ContentPath, ParsePathError, ResolveError};
 use blockraft_graph::value::Value;
-use blockraft_node::Node;
 use blockraft_node::swarm::Swarm;
 use bytes::Bytes;
 
@@ -33,9 +32,17 @@ pub(crate) async fn block_at(access: &ReadAccess, path: &str) -> Result<Cid, Fai
     Err(Failure::new(format!("{path:?} leads to a value inside of {}, and not to a block", place.cid)))
 }
 
+/// Like [`block_at`], for a command that reads the block. Fails if a denylist has it.
+pub(crate) async fn readable_at(access: &ReadAccess, path: &str) -> Result<Cid, Failure> {
+    let cid = block_at(access, path).await?;
+    access.filter.check_cid(&cid)?;
+    Ok(cid)
+}
+
 /// The path with the value of its name in place of `/ipns/NAME`. Without a swarm, every path stays as it is.
-pub(crate) async fn immutable(node: &Node, path: &str) -> Result<String, Failure> {
-    match path.strip_prefix("/ipns/").and_then(|below| Some((node.swarm()?, below))) {
+pub(crate) async fn immutable(access: &ReadAccess, path: &str) -> Result<String, Failure> {
+    access.filter.check_name(path, &[])?;
+    match path.strip_prefix("/ipns/").and_then(|below| Some((access.node.swarm()?, below))) {
         Some((swarm, below)) => resolved(&*swarm, below, true).await,
         None => Ok(path.to_owned()),
     }
@@ -49,8 +56,10 @@ pub(crate) async fn resolved(swarm: &dyn Swarm, path: &str, may_be_cached: bool)
 }
 
 /// Follows a path to a block or a value. Below `/ipld/`, a directory is data like any other block.
+///
+/// A denied path fails. A bare CID passes, so that denied content can be unpinned and deleted: its reader checks it.
 pub(crate) async fn follow(access: &ReadAccess, path: &str) -> Result<Place, Failure> {
-    let path = &*immutable(&access.node, path).await?;
+    let path = &*immutable(access, path).await?;
     let as_data = path.strip_prefix("/ipld/");
     let parsed: ContentPath = as_data.unwrap_or(path).parse().map_err(|error| {
         let failure = match error {
@@ -60,7 +69,11 @@ pub(crate) async fn follow(access: &ReadAccess, path: &str) -> Result<Place, Fai
         Failure::bad_request(format!("invalid path {path:?}: {}", failure.message()))
     })?;
     let (mut cid, mut names) = (parsed.root, parsed.names);
+    if !names.is_empty() {
+        access.filter.check_path(&cid, &names)?;
+    }
     while let Some(name) = names.first() {
+        access.filter.check_cid(&cid)?;
         let mut failure = None;
         if cid.codec() == Codec::DAG_PB && as_data.is_none() {
             match link_named(access, &cid, name).await {

@@ -22,17 +22,20 @@ use crate::opened::Opened;
 use crate::read_ahead::EntryAccess;
 use crate::rpc::call::Call;
 use crate::rpc::failure::Failure;
-use crate::rpc::follow::{block_at, immutable};
+use crate::rpc::follow::{immutable, readable_at};
 use crate::rpc::output::{Form, Output};
 use crate::rpc::query::Query;
 use crate::rpc::repeat_limit::RepeatLimit;
 
 pub(crate) async fn get(call: Call) -> Result<Response, Failure> {
-    let (access, path) = (call.access(), immutable(call.node(), call.query.argument()?).await?);
+    let access = call.access();
+    let asked = call.query.argument()?.to_owned();
+    let path = immutable(&access, &asked).await?;
     let (is_archive, compression) = (call.query.flag("archive", false)?, compression(&call.query)?);
-    let root = block_at(&access, &path).await?;
+    let root = readable_at(&access, &path).await?;
     let parsed: ContentPath = path.parse()?;
     let name = parsed.names.last().cloned().unwrap_or_else(|| parsed.root.to_string().into());
+    let filter = access.filter.clone();
     let root = Opened::read(EntryAccess::new(access), root).await?;
     let bytes = root.bytes;
     let mut pieces: Pieces = if compression.is_some() && !is_archive {
@@ -43,7 +46,12 @@ pub(crate) async fn get(call: Call) -> Result<Response, Failure> {
         // Other clients get the same archive each time.
         let unstored = if call.is_from_kubo() { SystemTime::now() } else { UNIX_EPOCH };
         let mut limit = RepeatLimit::new(call.node().memory_budget());
-        let check = move |_: &[Bytes], cid: &Cid| {
+        let check = move |names: &[Bytes], cid: &Cid| {
+            filter
+                .check_path(&parsed.root, &[parsed.names.as_slice(), names].concat())
+                .and_then(|()| filter.check_name(&asked, names))
+                .and_then(|()| filter.check_cid(cid))
+                .map_err(|blocked| AccessError::new("writing an archive", blocked))?;
             limit.count(cid).map_err(|error| AccessError::new("writing an archive", error))
         };
         archive(root, name, Heads::new(precision, unstored), check).map_err(failure)?.map_err(failure).boxed()

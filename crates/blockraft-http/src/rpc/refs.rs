@@ -9,7 +9,7 @@ use crate::rpc::block::size_of;
 use crate::rpc::call::{Call, json};
 use crate::rpc::descent::{Descent, Repeats};
 use crate::rpc::failure::Failure;
-use crate::rpc::follow::{block_at, follow};
+use crate::rpc::follow::{follow, readable_at};
 use crate::rpc::output::Form;
 
 pub(crate) async fn refs(call: Call) -> Result<Response, Failure> {
@@ -31,13 +31,13 @@ pub(crate) async fn refs(call: Call) -> Result<Response, Failure> {
     }
     let mut roots = Vec::new();
     for path in call.query.some_arguments()? {
-        let root = block_at(&access, &path).await?;
+        let root = readable_at(&access, &path).await?;
         // The walk reads no block without links.
         size_of(call.node(), &root).await?;
         roots.push(root);
     }
     call.stream(Form::Lines, |output| async move {
-        let mut descent = Descent::new(access.node, unique, depth_max);
+        let mut descent = Descent::new(access.node, unique, depth_max).filtered(access.filter);
         if form.contains(LINK_NAME) {
             descent = descent.with_names();
         }

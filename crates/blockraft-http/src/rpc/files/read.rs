@@ -140,7 +140,9 @@ async fn listed(
 async fn line(access: &ReadAccess, name: Bytes, cid: Cid, long: Option<CidText>) -> Result<Value, FolderError> {
     let name = String::from_utf8_lossy(&name);
     let Some(text) = long else { return Ok(json!({ "Name": name, "Type": 0, "Size": 0, "Hash": "" })) };
-    let Stat { kind, size, .. } = Stat::read(access, &cid).await?;
+    // A denied entry must not hide the others.
+    let access = ReadAccess::unfiltered(access.node.clone(), access.consistency);
+    let Stat { kind, size, .. } = Stat::read(&access, &cid).await?;
     Ok(json!({ "Name": name, "Type": u8::from(kind == EntryKind::Folder), "Size": size, "Hash": text.text(&cid) }))
 }
 

@@ -1,0 +1,55 @@
+//! Applies the denylists to the reads of the RPC.
+
+use std::fmt::Display;
+
+use blockraft_blocks::{Cid, Multihash};
+use blockraft_graph::path::ContentPath;
+use bytes::Bytes;
+use thiserror::Error;
+
+use crate::active_denylist::{ActiveDenylist, Denial, Denylists};
+
+/// Decides what a request may read. The default allows everything.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ReadFilter(Option<ActiveDenylist>);
+
+/// Content on a denylist. Clients, and migrations from this node, look for Kubo's words.
+#[derive(Clone, Debug, Error)]
+#[error("{subject} is blocked and cannot be provided: it is on a denylist")]
+pub(crate) struct Blocked {
+    subject: String,
+}
+
+impl ReadFilter {
+    pub(crate) const fn new(denylist: ActiveDenylist) -> Self {
+        Self(Some(denylist))
+    }
+
+    pub(crate) fn check_blocks(&self, names: &[Multihash]) -> Result<(), Blocked> {
+        names.iter().try_for_each(|name| self.check(name, |lists| lists.of_block(name)))
+    }
+
+    /// Also applies to an identity CID, which is read without a block.
+    pub(crate) fn check_cid(&self, cid: &Cid) -> Result<(), Blocked> {
+        self.check(cid, |lists| lists.of_path(cid, &[]))
+    }
+
+    pub(crate) fn check_path(&self, root: &Cid, names: &[Bytes]) -> Result<(), Blocked> {
+        self.check(format_args!("this path below {root}"), |lists| lists.of_path(root, names))
+    }
+
+    /// Checks `/ipns/NAME/a/b`, extended by the names `below`. Any other path passes.
+    pub(crate) fn check_name(&self, path: &str, below: &[Bytes]) -> Result<(), Blocked> {
+        let Some(named) = path.strip_prefix("/ipns/") else { return Ok(()) };
+        let (name, rest) = named.split_once('/').unwrap_or((named, ""));
+        // Any root will do to normalise the path.
+        let parsed = format!("/ipfs/bafkqaaa/{rest}").parse::<ContentPath>();
+        let names = [parsed.map(|path| path.names).unwrap_or_default().as_slice(), below].concat();
+        self.check(format_args!("this path below /ipns/{name}"), |lists| lists.of_name(name, &names))
+    }
+
+    fn check(&self, subject: impl Display, find: impl FnOnce(&Denylists) -> Option<Denial>) -> Result<(), Blocked> {
+        let denial = self.0.as_ref().and_then(|denylist| find(&denylist.current()));
+        denial.map_or(Ok(()), |_| Err(Blocked { subject: subject.to_string() }))
+    }
+}
