@@ -15,6 +15,7 @@ use crate::output::Output;
 
 pub(crate) mod carrier;
 mod comparison;
+pub(crate) mod denylists;
 mod descent;
 mod flatfs;
 pub(crate) mod folders;

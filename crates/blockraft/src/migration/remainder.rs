@@ -1,10 +1,9 @@
 //! Names what a move doesn't take along: keys, settings, access restrictions, and what a Kubo has beside a pinset.
 
-use std::env;
 use std::fs::{self, File};
 use std::hash::{BuildHasher, RandomState};
 use std::io::{self, ErrorKind};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 use blockraft_blocks::Cid;
@@ -74,25 +73,17 @@ async fn of_kubo(rpc: &Rpc, roots: Option<&Roots>, keys: Keys, output: &Output) 
     listed.and(settings).map_err(told)
 }
 
-/// Warns of what keeps Kubo from serving its content to everyone: the key of a private network, and denylists.
+/// Warns of the key of a private network, which keeps Kubo from serving its content to everyone.
 pub(crate) fn of_restrictions(repository: &Path, output: &Output) {
-    let warn = |path: &Path, found: io::Result<bool>, advice: &str| match found {
-        Ok(true) => output.warn(format_args!("{} is not migrated: {advice}", escaped(path.display()))),
-        Err(error) if !matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {
-            output.warn(format_args!("{} was not checked, and is not migrated: {error}", escaped(path.display())));
-        }
-        Ok(false) | Err(_) => {}
-    };
     let key = repository.join("swarm.key");
-    let advice = "set swarm_key_file on every member with a swarm, or any peer can read the shared content";
-    warn(&key, key.symlink_metadata().map(|_| true), advice);
-
-    let user = env::var_os("XDG_CONFIG_HOME").filter(|path| !path.is_empty()).map(PathBuf::from);
-    let user = user.or_else(|| Some(env::home_dir()?.join(".config"))).map(|path| path.join("ipfs"));
-    for directory in [Some(repository), user.as_deref(), Some(Path::new("/etc/ipfs"))].into_iter().flatten() {
-        let lists = directory.join("denylists");
-        let advice = "add its rules to http_denylist, or the cluster serves the denied content";
-        warn(&lists, fs::read_dir(&lists).map(|mut files| files.next().is_some()), advice);
+    let shown = escaped(key.display());
+    match key.symlink_metadata() {
+        Ok(_) => output.warn(format_args!(
+            "{shown} is not migrated: set swarm_key_file on every member with a swarm, or any peer can read the shared \
+             content"
+        )),
+        Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {}
+        Err(error) => output.warn(format_args!("{shown} was not checked, and is not migrated: {error}")),
     }
 }
 

@@ -272,12 +272,11 @@ fn credentials_in_the_url_are_sent_and_never_printed() {
 }
 
 #[test]
-fn a_swarm_key_denylists_and_a_filestore_are_reported_for_every_source() {
+fn a_swarm_key_and_a_filestore_are_reported_for_every_source() {
     let node = LoneNode::start();
     for (path, text) in [
         ("blocks/SHARDING", "/repo/flatfs/shard/v1/next-to-last/2"),
         ("config", r#"{"Experimental":{"FilestoreEnabled":true}}"#),
-        ("denylists/own.deny", ""),
         ("swarm.key", ""),
     ] {
         let path = node.folder().join("kubo").join(path);
@@ -286,8 +285,8 @@ fn a_swarm_key_denylists_and_a_filestore_are_reported_for_every_source() {
     }
     let url = format!("http://{}", Mock::start(|_| (200, Vec::new())).address);
     for (source, expected) in [
-        (["--from", "kubo"], &["kubo/swarm.key", "kubo/denylists", "not counting the filestore"][..]),
-        (["--keys", "kubo"], &["kubo/swarm.key", "kubo/denylists"]),
+        (["--from", "kubo"], &["kubo/swarm.key", "not counting the filestore"][..]),
+        (["--keys", "kubo"], &["kubo/swarm.key"]),
         (["--from", &url], &["swarm.key and denylists are not checked"]),
     ] {
         for command in [&["import", "--dry-run"][..], &["import"]] {
@@ -295,6 +294,37 @@ fn a_swarm_key_denylists_and_a_filestore_are_reported_for_every_source() {
             assert!(expected.iter().all(|text| said.matches(text).count() == 1), "{command:?} {source:?}: {said}");
         }
     }
+}
+
+#[test]
+fn the_denylists_of_a_repository_are_migrated_and_no_repetition_lifts_a_takedown() {
+    let (node, http) = LoneNode::start_with_http();
+    let [one, two, three] = [&b"one"[..], b"two", b"three"].map(|bytes| node.put(bytes));
+    let write = |path: &str, text: &str| {
+        let path = node.folder().join("kubo").join(path);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, text).unwrap();
+    };
+    let denied = || [&one, &two, &three].map(|cid| http.rpc(&format!("cat?arg={cid}")).text().contains("is blocked"));
+    write("blocks/SHARDING", "/repo/flatfs/shard/v1/next-to-last/2");
+    write("denylists/notes.txt", "no list");
+    write("denylists/legal/My List.deny", &format!("/ipfs/{one}\n"));
+    node.done(&["import", "--dry-run", "--from", "kubo"]);
+    assert_eq!(denied(), [false; 3]);
+    for (rules, expected, lists) in [
+        (format!("/ipfs/{one}\n"), [true, false, false], 1),
+        (format!("/ipfs/{one}\n/ipfs/{two}"), [true, true, false], 1),
+        (format!("/ipfs/{three}\n"), [true; 3], 2),
+        (format!("/ipfs/{three}\n"), [true; 3], 2),
+    ] {
+        write("denylists/legal/My List.deny", &rules);
+        node.done(&["import", "--from", "kubo"]);
+        assert_eq!(denied(), expected, "{rules}");
+        assert_eq!(node.run(&["config", "ls"]).text().matches("http_denylist.kubo-my-list").count(), lists, "{rules}");
+    }
+    write("denylists/wrong.deny", "/ipfs/no-cid\n");
+    let refused = node.run(&["import", "--from", "kubo"]);
+    assert!(refused.code == 1 && refused.stderr.contains("line 1 of kubo/denylists/wrong.deny"), "{}", refused.stderr);
 }
 
 #[test]
