@@ -54,8 +54,8 @@ impl PinSet {
 }
 
 impl Client {
-    /// Lets a reference keep its last `versions` targets pinned, from the current one on. 0 ends that, but a site keeps
-    /// its current target. The reference needn't exist yet.
+    /// Lets a reference keep its last `versions` targets pinned, from the current one on. 0 restores the default,
+    /// which keeps only the current target. The reference needn't exist yet.
     ///
     /// # Errors
     ///

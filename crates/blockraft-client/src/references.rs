@@ -61,7 +61,8 @@ impl Client {
 
     /// Sets, moves or deletes a reference, provided that the reference is as expected.
     ///
-    /// Unless it [keeps versions](Self::keep_versions), a reference holds no block: [pin](Self::pin_set) the graph too.
+    /// The reference keeps its current target pinned, as far as the blocks are present. It can also
+    /// [keep earlier versions](Self::keep_versions).
     ///
     /// # Errors
     ///

@@ -28,6 +28,8 @@ pub(crate) struct Pins {
     pub(crate) knows_hosting: bool,
     /// For each kept reference, the number to keep and the versions, newest first. No command releases a version.
     pub(crate) kept: BTreeMap<Label, (usize, Vec<PinId>)>,
+    /// The references that are marked as sites. Nodes set that mark for a moment, and all use the same id for it.
+    pub(crate) sites: BTreeSet<Label>,
 }
 
 impl Pins {
@@ -41,6 +43,7 @@ impl Pins {
             knows_upkeep: false,
             knows_hosting: false,
             kept: BTreeMap::new(),
+            sites: BTreeSet::new(),
         }
     }
 

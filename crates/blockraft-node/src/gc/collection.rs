@@ -1,7 +1,7 @@
 //! Continuous collection: the leader removes old blocks without a pin, slowly.
 
 use core::time::Duration;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use blockraft_blocks::Multihash;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
@@ -17,7 +17,7 @@ use tracing::{debug, info, warn};
 use crate::driver::NodeDriver;
 use crate::gc::collection_policy::{Collection, CollectionMode, CollectionPolicy};
 use crate::gc::sweep::Collected;
-use crate::node::Node;
+use crate::node::{Node, Shared};
 use crate::read::read_error::ReadError;
 use crate::read::reader::Reader;
 use crate::runtime;
@@ -80,6 +80,8 @@ pub(crate) struct Collector {
     pub(crate) driver: NodeDriver,
     pub(crate) reader: Reader,
     pub(crate) writer: Writer,
+    /// Weak, since a node stops with its last handle.
+    pub(crate) shared: Weak<Shared>,
 }
 
 /// A walk through all rows.
@@ -131,6 +133,16 @@ enum WalkError {
 }
 
 impl Collector {
+    pub(crate) fn of(shared: &Arc<Shared>) -> Self {
+        Self {
+            collection: Arc::clone(&shared.collection),
+            driver: shared.driver.clone(),
+            reader: shared.reader.clone(),
+            writer: shared.writer.clone(),
+            shared: Arc::downgrade(shared),
+        }
+    }
+
     /// Runs until the node has stopped. Every node notes the ages of entries, so that a new leader knows the ages.
     pub(crate) async fn run(self) {
         let mut looks = interval(LOOK_PERIOD);
@@ -200,6 +212,10 @@ impl Collector {
             let page = self.reader.collectable(walk.after, LIST_LIMIT_MAX, Consistency::Local).await?.value;
             let is_old = |(_, row): &&(Multihash, Row)| row.created.index < before;
             let names: Vec<Multihash> = page.rows.iter().filter(is_old).map(|(name, _)| *name).take(room).collect();
+            if !names.is_empty() {
+                let node = Node { shared: self.shared.upgrade().ok_or(WriteError::Stopping)? };
+                node.hold_all_references().await?;
+            }
             // A graph that is being pinned may consist of old blocks.
             let unneeded = self.reader.unneeded(names.iter().copied().collect()).await?;
             walk.is_paused = unneeded.is_none();

@@ -52,13 +52,23 @@ pub(crate) struct Collection {
     pub(crate) guard: Guard,
     /// The pin that paused the last attempt to collect.
     pub(crate) paused_by: Mutex<Option<PinId>>,
+    /// Until when the last search for references without a pin is trusted.
+    pub(crate) next_reference_search: Mutex<Option<Instant>>,
     pub(crate) begun: Instant,
 }
 
 impl Collection {
     pub(crate) fn begin() -> Self {
-        let (policy, ages, guard, paused_by) = Default::default();
-        Self { policy, ages, read_indexes: Mutex::default(), guard, paused_by, begun: Instant::now() }
+        let (policy, ages, guard, paused_by, next_reference_search) = Default::default();
+        Self {
+            policy,
+            ages,
+            read_indexes: Mutex::default(),
+            guard,
+            paused_by,
+            next_reference_search,
+            begun: Instant::now(),
+        }
     }
 
     /// Blocks from before the returned entry are old enough to be collected.

@@ -61,7 +61,7 @@ impl Node {
     /// Writes go on meanwhile. **Every block that isn't pinned goes**, also a block put a moment ago. Blocks stay that
     /// were put or found while a still open [import](Self::open_import) was open. While an import from before the
     /// first collection is open, or a large pin takes hold of its blocks, nothing is deleted. The blocks of a small
-    /// incomplete pin stay.
+    /// incomplete pin stay, and so does the current content of every reference.
     ///
     /// # Errors
     /// See [`CollectError`].
@@ -128,6 +128,9 @@ impl Node {
             let names: Vec<Multihash> = page.rows.iter().map(|(multihash, _)| *multihash).collect();
             if names.is_empty() && after.is_some() {
                 return Ok(Collected { next: page.next, ..Collected::default() });
+            }
+            if !names.is_empty() {
+                self.hold_all_references().await?;
             }
             let unneeded =
                 self.shared.reader.unneeded(names.into_iter().collect()).await?.ok_or(CollectError::Pinning)?;

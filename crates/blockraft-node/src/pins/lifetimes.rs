@@ -15,6 +15,7 @@ use crate::node::Node;
 use crate::pins::attempt::refusal;
 use crate::pins::graph::PinError;
 use crate::pins::pin_set::PinSet;
+use crate::pins::reference_holds::NO_MEMBER;
 use crate::read::read_error::ReadError;
 
 impl PinSet {
@@ -43,8 +44,9 @@ impl PinSet {
     /// Pins `root`, and moves the reference there if `expects` accepts its CID. Returns the CID before, which `expects`
     /// has refused if the reference wasn't moved.
     ///
-    /// The root becomes a version of a reference that [keeps versions](Node::keep_versions_in), and otherwise gets a pin
-    /// without a name.
+    /// The root becomes the current version of the reference, which counts towards the quota of this set's owner. Unless
+    /// the reference is a site or has a [number of versions](Node::keep_versions_in), the root also gets a pin without a
+    /// name, which outlasts the next move.
     ///
     /// # Errors
     /// See [`PinError`]. All blocks have to be present.
@@ -54,12 +56,19 @@ impl PinSet {
         root: &Cid,
         expects: impl Fn(Option<&Cid>) -> bool + Send + Sync,
     ) -> Result<Option<Cid>, PinError> {
-        let is_kept = self.node.retention(name.clone()).await?.value.is_some();
-        let Some(version) = name.version_pin().filter(|_| is_kept) else {
-            return self.pin_and_move(name, root, &PinOptions::default(), &expects).await;
+        let retention = self.node.retention(name.clone()).await?.value;
+        let manages_pins = retention
+            .as_ref()
+            .is_some_and(|kept| kept.versions > 0 || kept.servers.iter().any(|node| *node != NO_MEMBER));
+        let mut pins = Vec::from_iter((!manages_pins).then(|| (self.clone(), PinOptions::default())));
+        // The catalog adds a version by itself, but charges no owner for it.
+        let Some(version) = name.version_pin().filter(|_| manages_pins || self.owner().is_some()) else {
+            return self.pin_and_move(name, root, &pins, &expects).await;
         };
-        let pins = self.clone().expiring(Some(self.node.cluster_time().expiry_after(Retention::STAGING_TIME)));
-        let moved = pins.pin_and_move(name, root, &PinOptions::default().named(version.as_str()), &expects).await;
+        let staging = self.clone().expiring(Some(self.node.cluster_time().expiry_after(Retention::STAGING_TIME)));
+        pins.push((staging, PinOptions::default().named(version.as_str())));
+        let moving = Box::pin(self.pin_and_move(name, root, &pins, &expects));
+        let moved = if retention.is_some() { moving.await } else { self.node.with_site_mark(name, moving).await? };
         if !moved.as_ref().is_ok_and(|before| expects(before.as_ref()) && before.as_ref() != Some(root)) {
             let _expires_otherwise = self.remove(root, &UnpinOptions::default().named(version)).await;
         }
@@ -70,7 +79,7 @@ impl PinSet {
         &self,
         name: &Label,
         root: &Cid,
-        options: &PinOptions,
+        pins: &[(Self, PinOptions)],
         expects: &(impl Fn(Option<&Cid>) -> bool + Sync),
     ) -> Result<Option<Cid>, PinError> {
         for _ in 0..ATTEMPTS_MAX {
@@ -79,13 +88,16 @@ impl PinSet {
             if !expects(before.as_ref()) {
                 return Ok(before);
             }
-            self.add(root, options).await?;
+            for (set, options) in pins {
+                set.add(root, options).await?;
+            }
             if before.as_ref() == Some(root) {
                 return Ok(before);
             }
             let (expected, target) = (before.clone().map(Target), Some(Target(root.clone())));
             let change = ReferenceChange { name: name.clone(), expected, target };
-            match self.request(None, RequestCommand::ChangeReference(change)).await?.0 {
+            let mover = pins.last().map_or(self, |(set, _)| set);
+            match mover.request(None, RequestCommand::ChangeReference(change)).await?.0 {
                 GraphOutcome::ReferenceMoved => return Ok(before),
                 GraphOutcome::ReferenceDiffers | GraphOutcome::PinIncomplete => {}
                 outcome => return Err(refusal(outcome)),
@@ -104,8 +116,8 @@ impl Node {
         self.shared.reader.look_up(Consistency::Linearizable, move |rows| rows.retention(&name)).await
     }
 
-    /// Lets a reference keep its last `versions` targets pinned, from the current one on. 0 ends that, but a site keeps
-    /// its current target. The reference needn't exist yet.
+    /// Lets a reference keep its last `versions` targets pinned, from the current one on. 0 restores the default,
+    /// which keeps only the current target. The reference needn't exist yet.
     ///
     /// # Errors
     /// See [`PinError`].
@@ -117,7 +129,12 @@ impl Node {
             );
             return Err(PinError::Options { reason });
         }
-        self.change_retention(turn, LifetimeCommand::Keep { name, versions }).await
+        let keeping = Box::pin(self.change_retention(turn, LifetimeCommand::Keep { name: name.clone(), versions }));
+        if versions > 0 {
+            return keeping.await;
+        }
+        // Without the mark, the catalog would release the current version too.
+        self.with_site_mark(&name, keeping).await?
     }
 
     /// Records that this member serves exactly these references as sites, so that each keeps its target pinned. The leader

@@ -99,7 +99,8 @@ impl Node {
 
     /// Sets, moves or deletes a reference, provided that it is as expected. Returns the position of the change.
     ///
-    /// Unless it [keeps versions](Self::keep_versions_in), a reference holds no block: [pin](Self::pin_set) the graph too.
+    /// The reference keeps its current target pinned, as far as the blocks are present. It can also
+    /// [keep earlier versions](Self::keep_versions_in).
     ///
     /// # Errors
     /// See [`ReferenceError`]. After [`Unknown`](WriteError::Unknown), read the reference before you repeat the call.
@@ -144,7 +145,9 @@ impl Node {
         let command = GraphCommand::Publish { import, pin, reference: reference.clone() };
         let position = published(self.graph_command(command).await?)?;
         if let Some(change) = reference {
-            self.record_reference_time(RequestCommand::ChangeReference(change), position).await;
+            let command = RequestCommand::ChangeReference(change);
+            self.record_reference_time(command.clone(), position).await;
+            self.hold_changed_reference(command).await;
         }
         Ok(position)
     }

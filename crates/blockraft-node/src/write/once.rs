@@ -61,6 +61,7 @@ impl Node {
     /// # Errors
     /// See [`WriteError`].
     pub async fn delete_once(&self, multihash: Multihash) -> Result<Written, WriteError> {
+        self.hold_all_references().await?;
         self.command_once(None, Command::Delete { multihash }).await
     }
 
@@ -77,7 +78,8 @@ impl Node {
     ) -> Result<(GraphOutcome, Position), WriteError> {
         let done = self.once(turn, command.clone().into()).await?;
         if matches!(done.graph, Some(GraphOutcome::ReferenceMoved | GraphOutcome::Published)) {
-            self.record_reference_time(command, done.settled.position).await;
+            self.record_reference_time(command.clone(), done.settled.position).await;
+            self.hold_changed_reference(command).await;
         }
         done.graph.map(|outcome| (outcome, done.settled.position)).ok_or_else(foreign_outcome)
     }

@@ -23,9 +23,21 @@ impl Oracle {
             LifetimeCommand::Expire { pin, round, .. } => {
                 return self.expire(*pin, *round).unwrap_or(GraphOutcome::PinAbsent);
             }
-            LifetimeCommand::Keep { name, versions: 0 } => self.drop_versions(name),
+            LifetimeCommand::Keep { name, versions: 0 } if !self.pins().sites.contains(name) => {
+                self.drop_versions(name)
+            }
             LifetimeCommand::Keep { name, versions } => {
                 self.dag.gradual.kept.entry(name.clone()).or_default().0 = usize::from(*versions);
+            }
+            LifetimeCommand::Serve { name, .. } => {
+                self.dag.gradual.sites.insert(name.clone());
+                self.dag.gradual.kept.entry(name.clone()).or_default();
+            }
+            LifetimeCommand::StopServing { name, .. } => {
+                self.dag.gradual.sites.remove(name);
+                if self.pins().kept.get(name).is_some_and(|(asked, versions)| *asked == 0 && versions.is_empty()) {
+                    self.drop_versions(name);
+                }
             }
             _ => return GraphOutcome::NotAllowed,
         }
@@ -91,10 +103,14 @@ impl Oracle {
 
     /// Looks at every kept reference after every command, where a catalog notes which one is due.
     pub(super) fn keep_versions(&mut self, new_id: PinId) {
-        for (name, (most, mut versions)) in self.pins().kept.clone() {
+        for (name, (asked, mut versions)) in self.pins().kept.clone() {
+            let most = asked.max(1);
             let Some(targets) = self.references.named().get(&name) else {
                 if !versions.is_empty() {
                     self.drop_versions(&name);
+                    if self.pins().sites.contains(&name) {
+                        self.dag.gradual.kept.insert(name, (asked, Vec::new()));
+                    }
                 }
                 continue;
             };
@@ -116,7 +132,7 @@ impl Oracle {
                 kept.extend(stays.then_some(*id));
             }
             versions.retain(|id| !kept.contains(id));
-            self.dag.gradual.kept.insert(name, (most, kept));
+            self.dag.gradual.kept.insert(name, (asked, kept));
             for id in versions {
                 self.marks.push(Mark::VersionDisplaced);
                 self.rules().remove_gradual(id);

@@ -11,7 +11,7 @@ use blockraft_input::shown::escaped;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
-use crate::commands::pin::{NAME_BYTES_MAX, failure, is_kept_whole, open_import, resolved};
+use crate::commands::pin::{NAME_BYTES_MAX, failure, open_import, resolved};
 use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_cid, parse_path};
 use crate::exit::{Exit, Failure, causes, of_graph};
 use crate::output::{Format, Output};
@@ -51,7 +51,7 @@ pub(crate) struct RefKeepArguments {
     /// The name
     #[arg(value_name = "NAME", value_parser = parse_stored_name)]
     name: String,
-    /// The number of versions, including the current one; 0 unpins all, even the current one
+    /// The number of versions, including the current one; 0 restores the default, which keeps only that one
     #[arg(value_name = "N", value_parser = versions::number(0))]
     versions: Option<u8>,
     #[command(flatten)]
@@ -94,7 +94,7 @@ pub(crate) struct RefSetArguments {
     /// Fail if the reference exists
     #[arg(long, conflicts_with = "expect")]
     new: bool,
-    /// Don't pin the CID, so that `gc` may remove its blocks unless the reference keeps versions
+    /// Accept a CID with missing blocks, and add no unnamed pin. The reference still keeps the blocks that are present
     #[arg(long)]
     no_pin: bool,
     #[command(flatten)]
@@ -243,8 +243,8 @@ async fn set(arguments: RefSetArguments, output: &mut Output) -> Result<Exit, Fa
     )?;
     if let Some(before) = before.filter(|before| *before != cid && !staging.is_version()) {
         output.remark(format_args!(
-            "The previous CID was {before}. Its unnamed pin, if any, remains. If no other reference or upload needs \
-             that pin, remove it with `blockraft pin rm --nameless {before}`."
+            "The previous CID was {before}. Its unnamed pin, if any, remains, so you can roll back. To free the \
+             space, run `blockraft pin rm --nameless {before}`."
         ));
     }
     Ok(Exit::Done)
@@ -260,14 +260,6 @@ async fn keep(arguments: RefKeepArguments, output: &mut Output) -> Result<Exit, 
         client.keep_versions(&name, versions).await.map_err(|error| failure(&error))?;
         removals.report(&client, output).await;
     }
-    if let (Some(0), Some(target)) = (versions, &target)
-        && !is_kept_whole(&client, target, |_| true).await
-    {
-        output.warn(format_args!(
-            "the current version of {shown} is not pinned, so garbage collection may delete it; to keep it, run \
-             `blockraft pin add {target}`"
-        ));
-    }
     let kept = client.kept_versions(&name).await.map_err(|error| failure(&error))?;
     client.close().await;
     output.line(
@@ -276,10 +268,6 @@ async fn keep(arguments: RefKeepArguments, output: &mut Output) -> Result<Exit, 
     )?;
     if target.is_none() {
         output.warn(format_args!("there is no reference {shown} yet"));
-    } else if versions == Some(0) && kept.is_site {
-        output.warn(format_args!(
-            "a site keeps its current version; to unpin that too, take {shown} out of http_sites and repeat the command"
-        ));
     }
     Ok(Exit::Done)
 }
@@ -476,15 +464,16 @@ Examples:
   blockraft ref log site --long
   blockraft ref keep site 3                           keep only the last 3 versions pinned
 
-`set` pins the CID recursively unless you pass --no-pin. That pin remains when the reference is
-moved or deleted. After `keep`, the reference manages its own pins instead, named
-blockraft/ref/NAME; earlier pins remain until `pin rm --nameless`. Without --json, `set`, `keep`
-and `rm` list the versions that they unpin on standard error.
+A reference keeps its current content pinned until it moves or is deleted. That pin is named
+blockraft/ref/NAME, and neither `pin rm` nor expiry removes it. Unless you pass --no-pin or have
+set a number with `keep`, `set` also adds an unnamed pin, which remains after the next move.
+Without --json, `set`, `keep` and `rm` list the versions that they unpin on standard error.
 
-With `keep`, NAME has at most 241 bytes, and every update creates a version, even with --no-pin.
-A version with missing blocks waits for them, and doesn't displace a complete one. Rolling back to
-a kept version makes it the newest. An interrupted deployment can leave a temporary pin of the same
-name, which expires after a day. A site keeps its current version in the same way.
+Every update creates a version, even with --no-pin. A version with missing blocks waits for them,
+and doesn't displace a complete one. Rolling back to a kept version makes it the newest. An
+interrupted deployment can leave a temporary pin of the same name, which expires after a day.
+A NAME of more than 241 bytes keeps no versions. Its content gets an ordinary pin named
+blockraft/long-ref, which remains after the next move.
 
 `log` shows the current CID and up to 8 previous ones. A time is `-` if it wasn't recorded.
 

@@ -29,6 +29,28 @@ fn a_reference_stays_while_its_cid_changes() {
 }
 
 #[test]
+fn a_reference_keeps_its_content_without_any_other_pin() {
+    let (node, http) = LoneNode::start_with_http();
+    let [release, next, unpinned, deployed] = ["one", "two", "three", "four"].map(|text| node.put(text.as_bytes()));
+    for (name, cid) in [("stable", &release), ("beta", &release), ("beta", &next)] {
+        node.done(&["ref", "set", name, cid]);
+    }
+    node.done(&["ref", "set", "--no-pin", "nightly", &unpinned]);
+    assert_eq!(http.request(&format!("PUT /references/www?cid={deployed}"), None).status, 200);
+    node.done(&["pin", "rm", "--nameless", &release, &deployed]);
+    for cid in [&release, &unpinned, &deployed] {
+        assert_eq!(node.run(&["rm", cid]).code, 1, "{cid}");
+        assert_ne!(http.rpc(&format!("pin/rm?arg={cid}")).status, 200, "{cid}");
+    }
+    node.done(&["gc", "--remove"]);
+    node.done(&["has", &release, &next, &unpinned, &deployed]);
+
+    node.done(&["ref", "rm", "stable"]);
+    node.done(&["gc", "--remove"]);
+    assert_eq!(node.run(&["has", &release]).code, 3);
+}
+
+#[test]
 fn a_reference_that_isnt_as_expected_stays() {
     let node = LoneNode::start();
     let (one, two) = (node.put(b"one"), node.put(b"two"));

@@ -103,12 +103,7 @@ impl Steps {
         let shared = &node.shared;
         let collection = Collection::begin();
         *collection.policy.lock() = CONTINUOUS;
-        let collector = Collector {
-            collection: Arc::new(collection),
-            driver: shared.driver.clone(),
-            reader: shared.reader.clone(),
-            writer: shared.writer.clone(),
-        };
+        let collector = Collector { collection: Arc::new(collection), ..Collector::of(shared) };
         Self { collector, walk: Walk::default() }
     }
 

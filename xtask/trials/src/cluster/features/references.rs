@@ -3,7 +3,10 @@
 mod checker;
 mod race;
 
+use std::collections::BTreeSet;
+
 use anyhow::{Result, bail};
+use cid::Cid;
 
 use crate::cluster::model::endpoint::{Endpoint, text, unless};
 use crate::cluster::model::graph::Graph;
@@ -11,8 +14,14 @@ use crate::cluster::model::history::{Facts, Keys};
 use crate::cluster::model::world::{Case, Feature};
 use crate::cluster::model::{judge, pin};
 
-pub(crate) const FEATURE: Feature =
-    Feature { name: "references", scripts: &[published, race::race], key: "reference", observe, ..Feature::EMPTY };
+pub(crate) const FEATURE: Feature = Feature {
+    name: "references",
+    scripts: &[published, race::race],
+    key: "reference",
+    observe,
+    keeps,
+    ..Feature::EMPTY
+};
 
 fn published(case: &mut Case<'_>) -> Result<()> {
     let (name, graph) = (case.name.clone(), case.graph("site"));
@@ -37,6 +46,15 @@ fn published(case: &mut Case<'_>) -> Result<()> {
     case.reach(&[&pinned, winner])?;
     case.change("pin rm", &[winner], |at| pin::remove(at, &pinned.0))?;
     case.change("ref rm", &[], |at| at.cli(&format!("ref rm {name}"))).map(drop)
+}
+
+/// The blocks of the references that cases have left behind.
+fn keeps(at: &Endpoint) -> Result<BTreeSet<Cid>> {
+    let mut blocks = BTreeSet::new();
+    for line in at.cli("pin ls --long")?.iter().filter(|line| pin::is_automatic(line) && line["complete"] == true) {
+        blocks.extend(at.export(&text(&line["cid"]).parse()?)?);
+    }
+    Ok(blocks)
 }
 
 fn observe(at: &Endpoint, _: &Keys) -> Result<Facts> {

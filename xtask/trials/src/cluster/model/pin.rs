@@ -36,6 +36,12 @@ pub(crate) fn listed(line: &Value) -> ((String, String), bool) {
     (fact(&root, text(&line["type"]), &name), line["complete"] == true)
 }
 
+/// Whether a line of `pin ls --long` is the pin that a case's reference gets by itself. That pin follows from the
+/// reference, at a moment that no request controls, so it is no fact.
+pub(crate) fn is_automatic(line: &Value) -> bool {
+    text(&line["name"]).starts_with("blockraft/ref/case-")
+}
+
 pub(crate) fn add(at: &Endpoint, key: &str) -> Result<()> {
     at.cli(&format!("pin add {}", arguments(key)?)).map(drop)
 }

@@ -220,7 +220,7 @@ impl World {
 
     /// Only the long list names owners.
     pub(crate) fn pins(&self, at: &Endpoint) -> Result<Vec<(Fact, bool)>> {
-        Ok(at.cli("pin ls --long")?.iter().map(pin::listed).collect())
+        Ok(at.cli("pin ls --long")?.iter().filter(|line| !pin::is_automatic(line)).map(pin::listed).collect())
     }
 
     /// Runs a script as a new case, and records the end.
