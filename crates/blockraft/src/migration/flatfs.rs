@@ -1,23 +1,27 @@
 //! Takes over the blocks of a Kubo repository on the disk, in the format `flatfs`.
 //!
-//! The pins of the repository are in a database that only Kubo reads.
+//! The pins of the repository are in a database that only Kubo reads, so one pin protects all imported blocks.
 
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
 use blockraft_blocks::{Block, Cid, Multihash};
+use blockraft_client::PinOptions;
 use blockraft_flatfs_layout::entries::{Entries, Entry};
 use blockraft_flatfs_layout::names::{SHARDING, decode_key};
 use blockraft_flatfs_layout::sharding;
 use blockraft_input::shown::escaped;
 use serde_json::json;
 
+use crate::commands::pin::failure;
 use crate::exit::{Exit, Failure, causes};
-use crate::migration::carrier::{BATCH, Carrier};
+use crate::migration::carrier::{BATCH, Carrier, Effect};
+use crate::migration::keep_list::KeepList;
 use crate::migration::remainder::{self, Keys};
 use crate::output::{Format, Output};
 use crate::size;
+use crate::tally::Tally;
 
 pub(crate) async fn run(carrier: &Carrier<'_>, path: &Path, keys: Keys, output: &mut Output) -> Result<Exit, Failure> {
     let folder = find(path)?;
@@ -31,6 +35,7 @@ pub(crate) async fn run(carrier: &Carrier<'_>, path: &Path, keys: Keys, output: 
 async fn take_all(carrier: &Carrier<'_>, folder: &Path, uncounted: &str, output: &mut Output) -> Result<Exit, Failure> {
     let source = escaped(folder.display()).to_string();
     let (mut present, mut skipped) = (0_u64, 0_u64);
+    let mut list = KeepList::default();
     let failed = |error: io::Error| Failure::failed(format_args!("reading {source}"), &error);
     for shard in Entries::of_root(folder).and_then(sorted).map_err(failed)? {
         let listed = files_of(shard.path()).unwrap_or_else(|error| {
@@ -52,14 +57,22 @@ async fn take_all(carrier: &Carrier<'_>, folder: &Path, uncounted: &str, output:
         }
         for batch in files.chunks(BATCH) {
             present += take_over(carrier, batch).await?;
+            if carrier.effect == Effect::Move {
+                batch.iter().filter(|(name, _)| !carrier.is_left_out(name)).for_each(|(name, _)| list.add(*name));
+                list.store(carrier.client).await?;
+            }
         }
     }
     carrier.progress.finish();
+    let pin = pin_all(carrier, list, output).await?;
     let (blockraft_files::Progress { blocks, bytes }, effect) = (carrier.done(), carrier.effect);
     let left_out = carrier.left_out() as u64 + skipped;
     if output.format() == Format::Json {
-        let sums =
+        let mut sums =
             json!({ "source": source, "blocks": blocks, "bytes": bytes, "present": present, "left_out": left_out });
+        if let Some(root) = &pin {
+            sums["pin"] = root.to_string().into();
+        }
         output.line("", || effect.marked(sums))?;
     }
     output.remark(format_args!(
@@ -67,11 +80,31 @@ async fn take_all(carrier: &Carrier<'_>, folder: &Path, uncounted: &str, output:
         size::human(bytes),
         effect.choose("taken over", "would be taken over")
     ));
-    output.remark(effect.choose(
-        "The blocks have no pins yet. Pin each root with `blockraft pin add CID` before blocks are collected; `ipfs pin ls --type=recursive` lists the roots.",
-        "All pins and MFS (`ipfs files`) would be skipped: they can only be read from a running Kubo.",
-    ));
+    if effect == Effect::DryRun {
+        output.remark(format_args!(
+            "All pins and MFS (`ipfs files`) would be skipped: they can only be read from a running Kubo. One pin, \
+             {PIN_NAME}, would protect all blocks."
+        ));
+    } else if let Some(root) = pin {
+        output.remark(format_args!(
+            "The pin {PIN_NAME} protects all these blocks. Pin each root that you need with `blockraft pin add CID`, \
+             then release the rest with `blockraft pin rm --name {PIN_NAME} {root}`."
+        ));
+    }
     Ok(if skipped == 0 { carrier.exit() } else { Exit::Failed })
+}
+
+/// Pins all blocks of the list, and returns the root of that pin; `None` if the list is empty.
+async fn pin_all(carrier: &Carrier<'_>, mut list: KeepList, output: &Output) -> Result<Option<Cid>, Failure> {
+    let Some(root) = list.finish() else { return Ok(None) };
+    list.store(carrier.client).await?;
+    let pins = carrier.client.pin_set();
+    let options = PinOptions::default().named(PIN_NAME);
+    Tally::new(output.format()).of_pin(carrier.client, &root, pins.add(&root, &options)).await.map_err(|error| {
+        let message = format!("the blocks are stored, but pinning them failed: {}", causes(&error));
+        Failure { message, ..failure(&error) }.hint("run the command again before the next garbage collection")
+    })?;
+    Ok(Some(root))
 }
 
 /// Finds the folder with the blocks: the folder itself, or `blocks` in a repository.
@@ -146,6 +179,9 @@ async fn read(name: Multihash, file: &Path, block_max: usize) -> Result<Block, S
     let bytes = tokio::fs::read(file).await.map_err(|error| causes(&error))?;
     Block::verify(name, bytes).map_err(|error| causes(&error))
 }
+
+/// The name of the pin that protects the imported blocks until the operator removes it.
+const PIN_NAME: &str = "kubo-repository";
 
 #[cfg(test)]
 mod tests {
