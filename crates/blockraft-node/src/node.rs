@@ -6,7 +6,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, BlockLimits, BlockStore, Multihash};
-use blockraft_catalog::{AnyCommand, CatalogReader, Command, Row, Table};
+use blockraft_catalog::{AnyCommand, CatalogReader, Command, Table};
 use blockraft_driver::high_water::HighWaterMarks;
 use blockraft_driver::status::RoleStatus;
 use blockraft_driver::{RaftStats, StopReason};
@@ -256,48 +256,6 @@ impl Node {
     /// under way.
     pub async fn has_intact_copies(&self, multihashes: &[Multihash]) -> bool {
         self.shared.reader.has_intact_copies(multihashes).await
-    }
-
-    /// Whether the block is present.
-    ///
-    /// # Errors
-    /// As [`get`](Self::get), without reading the bytes.
-    pub async fn has(&self, multihash: Multihash, consistency: Consistency) -> Result<Answer<bool>, ReadError> {
-        let Answer { value, position } = self.stat(multihash, consistency).await?;
-        Ok(Answer { value: value.is_some(), position })
-    }
-
-    /// Whether blocks are present, all as of one moment.
-    ///
-    /// # Errors
-    /// As [`get`](Self::get).
-    pub async fn has_many(
-        &self,
-        multihashes: &[Multihash],
-        consistency: Consistency,
-    ) -> Result<Answer<Vec<bool>>, ReadError> {
-        let Answer { value, position } = self.stat_many(multihashes, consistency).await?;
-        Ok(Answer { value: value.iter().map(Option::is_some).collect(), position })
-    }
-
-    /// Length and origin of a block, or `None` when it is absent.
-    ///
-    /// # Errors
-    /// As [`get`](Self::get), without reading the bytes.
-    pub async fn stat(&self, multihash: Multihash, consistency: Consistency) -> Result<Answer<Option<Row>>, ReadError> {
-        self.shared.reader.stat(multihash, consistency).await
-    }
-
-    /// Length and origin of several blocks, all as of one moment, with at most one read index.
-    ///
-    /// # Errors
-    /// As [`get`](Self::get).
-    pub async fn stat_many(
-        &self,
-        multihashes: &[Multihash],
-        consistency: Consistency,
-    ) -> Result<Answer<Vec<Option<Row>>>, ReadError> {
-        self.shared.reader.stat_many(multihashes, consistency).await
     }
 
     /// Deletes a block: afterwards only `Local` reads may still find the block, and others as

@@ -112,9 +112,9 @@ fn require(is_visible: Result<bool, ReadError>) -> Result<(), AccessError> {
 }
 
 async fn length(access: &ReadAccess, name: Multihash) -> Result<Option<u64>, AccessError> {
-    let row = access.node.stat(name, access.consistency).await;
+    let row = access.node.catalog_row(name, access.consistency).await;
     let row = row.map_err(|source: ReadError| AccessError::new("looking for a block", source))?;
-    Ok(row.value.map(|row| row.length.into()).or_else(|| empty_folder::length(&name)))
+    Ok(row.map(|row| row.length.into()).or_else(|| empty_folder::length(&name)))
 }
 
 #[async_trait]

@@ -84,6 +84,9 @@ impl Entry {
             Status::FetchFailed { reason, missing } => {
                 (Some(format!("the fetch failed: {reason}; to retry, send the pin request again")), missing)
             }
+            Status::Lost { missing } => {
+                (Some("the cluster has no good copy of some blocks: upload the content again".to_owned()), missing)
+            }
             Status::Failed { missing } => {
                 let least = if missing.len() == MISSING_MAX { "at least " } else { "" };
                 (Some(format!("{least}{} blocks are missing, and {}", missing.len(), offer.advice())), missing)

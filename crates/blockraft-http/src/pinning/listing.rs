@@ -60,7 +60,8 @@ pub(crate) async fn list(node: &Node, pins: &PinSet, filter: &Filter) -> Result<
         if UNFINISHED.iter().any(|status| filter.wants(status)) {
             newest.search(pins, &UNFINISHED).await?;
         }
-        if filter.wants(PINNED) {
+        // A complete pin that holds a lost block has failed.
+        if filter.wants(PINNED) || (filter.wants(FAILED) && node.has_lost_blocks()) {
             newest.search(pins, &[PINNED]).await?;
         }
     }
@@ -136,7 +137,8 @@ impl Listing {
 }
 
 const PINNED: &str = "pinned";
-const UNFINISHED: [&str; 3] = ["queued", "pinning", "failed"];
+const FAILED: &str = "failed";
+const UNFINISHED: [&str; 3] = ["queued", "pinning", FAILED];
 
 const PAGE: usize = 1_000;
 

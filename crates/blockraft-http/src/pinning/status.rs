@@ -25,6 +25,11 @@ pub(crate) enum Status {
         /// The CIDs of missing blocks, at most [`MISSING_MAX`].
         missing: Vec<String>,
     },
+    /// The pin holds all blocks, but some have no good copy.
+    Lost {
+        /// The CIDs of lost blocks, at most [`MISSING_MAX`].
+        missing: Vec<String>,
+    },
     /// A member fetches the missing blocks and takes the steps, or is about to.
     Fetching {
         /// Whether the fetch or its first step is still to come.
@@ -48,12 +53,14 @@ pub(crate) enum Status {
 }
 
 impl Status {
-    /// Reads the status of a pin. A complete pin costs nothing, and others a look at their fetch and at what is missing.
+    /// Reads the status of a pin. A complete pin costs nothing while no block is lost.
     ///
     /// The replica is at least as new as `pin`. `now` is in milliseconds since 1970.
     pub(crate) async fn of(node: &Node, id: PinId, pin: &PinInfo, now: u64) -> Result<Self, ReadError> {
         if pin.is_complete {
-            return Ok(Self::Pinned);
+            let lost = node.lost_blocks_of_pin(id, MISSING_MAX).await?;
+            let missing: Vec<String> = lost.iter().map(|vertex| cid_of(vertex).to_string()).collect();
+            return Ok(if missing.is_empty() { Self::Pinned } else { Self::Lost { missing } });
         }
         // The fetch comes first: its record goes when the pin is complete, and an older state of the pin would look failed.
         let fetch = node.pin_set().fetch_state(id, Consistency::Local).await?;
@@ -92,7 +99,7 @@ impl Status {
             Self::Queued | Self::Fetching { is_queued: true, .. } => "queued",
             Self::Pinning | Self::Fetching { is_queued: false, .. } => "pinning",
             Self::Pinned => "pinned",
-            Self::Failed { .. } | Self::FetchFailed { .. } | Self::Unfit { .. } => "failed",
+            Self::Failed { .. } | Self::Lost { .. } | Self::FetchFailed { .. } | Self::Unfit { .. } => "failed",
         }
     }
 
@@ -101,7 +108,9 @@ impl Status {
         match self {
             Self::Queued | Self::Pinning => true,
             Self::FetchFailed { missing, .. } => missing.is_empty(),
-            Self::Pinned | Self::Failed { .. } | Self::Fetching { .. } | Self::Unfit { .. } => false,
+            Self::Pinned | Self::Failed { .. } | Self::Lost { .. } | Self::Fetching { .. } | Self::Unfit { .. } => {
+                false
+            }
         }
     }
 }

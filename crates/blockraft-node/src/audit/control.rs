@@ -45,7 +45,7 @@ impl Node {
     /// # Errors
     /// See [`ReadError`].
     pub async fn missing_below(&self, root: Vertex) -> Result<Vec<Missing>, ReadError> {
-        let lost = self.shared.reader.scrub.borrow().kept.unrepairable.clone();
+        let lost = self.shared.reader.scrub.borrow().unrepairable().copied().collect();
         let mut check = GraphCheck::new(root).with_lost(lost);
         loop {
             check = self.shared.reader.read_aside(move |rows| check.step(rows)).await?;

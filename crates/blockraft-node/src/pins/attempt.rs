@@ -1,5 +1,7 @@
 //! Performs the steps of a request for a pin, and of a removal.
 
+use core::time::Duration;
+
 use blockraft_catalog::{GraphCommand, GraphOutcome, NewPin, Outcome, PinId, PinMode, PinPhase, RequestCommand};
 use blockraft_member::consistency::Consistency;
 use blockraft_member::pin_course::{Filled, PinAnswer, PinCourse, Step};
@@ -23,6 +25,14 @@ impl PinSet {
         deadline: Instant,
     ) -> BoxFuture<'_, Result<Pinning, PinError>> {
         Box::pin(async move {
+            let root = request.root;
+            let mode = request.mode;
+            // Checking first leaves no pin behind. A large DAG must not take the attempt's time, so the check at the end decides.
+            if self.node.has_lost_blocks()
+                && let Ok(checked) = timeout(FIRST_CHECK_TIME_MAX, self.node.check_none_lost(root, mode)).await
+            {
+                checked?;
+            }
             let (mut course, mut step) = PinCourse::begin(request);
             let (mut position, mut failure) = (Position::ZERO, foreign_outcome().into());
             loop {
@@ -56,6 +66,7 @@ impl PinSet {
                         (course.abandoned(outcome), position)
                     }
                     Step::Answer(PinAnswer::Pinned { already }) => {
+                        self.node.check_none_lost(root, mode).await.map_err(PinError::after_first_step)?;
                         let outcome = if already { Outcome::AlreadyPinned } else { Outcome::Pinned };
                         return Ok(Pinning::Done(Written { outcome, position }));
                     }
@@ -115,3 +126,6 @@ pub(crate) fn refusal(outcome: GraphOutcome) -> PinError {
         _ => foreign_outcome().into(),
     }
 }
+
+/// Longer than the check waits for a repair.
+const FIRST_CHECK_TIME_MAX: Duration = Duration::from_secs(4);

@@ -129,10 +129,10 @@ impl PinSet {
         Ok(true)
     }
 
-    /// Whether the block of a root is in the cluster, or inside of the CID.
+    /// Whether the block of a root is in the catalog, or inside of the CID.
     pub(crate) async fn has_root(&self, root: &Cid) -> Result<bool, ReadError> {
         let Some(name) = root.multihash() else { return Ok(true) };
-        Ok(self.node.has(*name, Consistency::default()).await?.value)
+        Ok(self.node.catalog_row(*name, Consistency::default()).await?.is_some())
     }
 }
 

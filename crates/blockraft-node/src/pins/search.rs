@@ -62,7 +62,9 @@ impl PinSet {
         }
         let mut query = PinQuery::default();
         query.name = Some(search.text.clone()).filter(|text| !text.is_empty());
-        (query.is_partial, query.ignores_case, query.is_complete) = (true, true, search.is_stuck.then_some(false));
+        query.is_partial = true;
+        query.ignores_case = true;
+        query.is_complete = (search.is_stuck && !self.node.has_lost_blocks()).then_some(false);
         let (mut pins, limit) = (Vec::new(), limit.max(1));
         if let Some((cid, listed)) = &by_root {
             let of_root = self.pins_named(PinRoot::any(PinRoot::for_cid(cid).vertex()), PinNames::All).await?.value;
@@ -83,6 +85,12 @@ impl PinSet {
             if let Some(id) = pin.id.filter(|_| !pin.is_complete) {
                 let obstacle = self.obstacle(id, deadline).await?;
                 row.obstacle = obstacle.map(|text| text.chars().take(OBSTACLE_CHARACTERS_MAX).collect());
+            } else if let Some(id) = pin.id
+                && let Some(lost) = self.node.lost_blocks_of_pin(id, 1).await?.pop()
+            {
+                let cid = PinRoot::any(lost).cid();
+                row.is_complete = false;
+                row.obstacle = Some(format!("blocks are lost, such as {cid}; upload them again, or remove the pin"));
             }
             if !search.is_stuck || row.obstacle.is_some() {
                 rows.pins.push(row);

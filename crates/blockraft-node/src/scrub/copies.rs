@@ -104,7 +104,7 @@ impl Copies {
         self.has_peers() || self.reader.rows.tier().is_ok_and(|tier| tier.value.is_some_and(|tier| tier.is_in_use()))
     }
 
-    fn has_peers(&self) -> bool {
+    pub(crate) fn has_peers(&self) -> bool {
         1 < self.reader.driver.memberships().borrow().membership.members().count()
     }
 

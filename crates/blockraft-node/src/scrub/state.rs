@@ -148,6 +148,15 @@ impl State {
         health.scrub_blocks = kept.pass.map(|pass| pass.checked);
     }
 
+    /// The blocks for which no peer has sent a good copy so far, including those beyond the stored list.
+    pub(crate) fn unrepairable(&self) -> impl Iterator<Item = &Multihash> {
+        self.kept.unrepairable.iter().chain(self.unlisted.iter().flatten())
+    }
+
+    pub(crate) fn is_unrepairable(&self, name: &Multihash) -> bool {
+        self.kept.unrepairable.contains(name) || self.unlisted.as_ref().is_some_and(|names| names.contains(name))
+    }
+
     /// Whether the node may lack a block that it doesn't know to be unrepairable.
     fn may_lack_unknown(&self) -> bool {
         let (kept, Some(unlisted)) = (&self.kept, &self.unlisted) else { return true };
@@ -163,8 +172,7 @@ impl State {
 
     /// Members of different releases compare this number, so its definition is part of the wire format.
     fn list_digest(&self) -> u64 {
-        let names = self.kept.unrepairable.iter().chain(self.unlisted.iter().flatten());
-        let mut names: Vec<&[u8]> = names.map(Multihash::as_bytes).collect();
+        let mut names: Vec<&[u8]> = self.unrepairable().map(Multihash::as_bytes).collect();
         names.sort_unstable();
         names.dedup();
         let hash = Multihash::of(HashCode::Sha2_256, &names.concat());

@@ -166,7 +166,10 @@ impl PinSet {
         let (pins, root, options) = (self.clone(), root.clone(), options.clone());
         let ordering = runtime::spawn(async move {
             let root = pins.prepare_root(&root).await.map_err(PinError::from)?;
-            let pin = pins.open_waiting(new_pin(root, &options)?).await?.pin;
+            let new = new_pin(root, &options)?;
+            // A fetch gets only the blocks that the catalog lacks, so it would end without the lost ones.
+            pins.node.check_none_lost(new.root, new.mode).await?;
+            let pin = pins.open_waiting(new).await?.pin;
             pins.fetch(pin, request).await.map(|()| pin)
         });
         ordering.await.map_err(|_| PinError::from(UNRECORDED))?

@@ -153,7 +153,8 @@ impl Tenant {
         loop {
             let root = self.acknowledged.borrow().last()?.cid(Codec::RAW);
             let added = pins.add(&root, &PinOptions::default()).await;
-            if matches!(added, Err(PinError::Incomplete { .. })) {
+            // The member with the only good copy may be down.
+            if matches!(added, Err(PinError::Incomplete { .. })) && !node.has_lost_blocks() {
                 let what = format!("{root}, which {} has uploaded, can't be pinned", self.owner);
                 self.record.borrow_mut().violate(Law::NothingLost, what);
             }

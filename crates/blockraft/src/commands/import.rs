@@ -121,7 +121,7 @@ async fn take_over(client: &Client, arguments: &ImportArguments, output: &mut Ou
     let keys = if keys.repository().is_some() && from.len() == 1 { Keys::Reported } else { Keys::Unreported };
     let exit = exit.max(migration::run(&carrier, from, pinset.as_deref(), keys, output).await?);
     if has_lost_blocks(client).await {
-        output.warn("a member has damaged blocks, which count as present: keep the source, and run `blockraft scrub`");
+        output.warn("a member has blocks without a good copy: keep the source, and run `blockraft scrub`");
     }
     if effect == Effect::DryRun {
         output.remark("Not checked: the nodes' free space, block size limit and versions.");

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use crate::harness::{LoneNode, PATIENCE, Run, wait_until};
 use crate::http_client::HTTP_API;
+use crate::migration::serve_rpc;
 use crate::trio::Trio;
 
 /// Changes a byte of the block that consists of `byte`, in the segments below `path`; whether there was such a block.
@@ -169,6 +170,59 @@ fn pin_verify_names_a_lost_block_until_it_is_added_again() {
 
     add("hit", 7);
     wait_until("an intact pin", PATIENCE, || http.rpc("pin/verify").done().is_empty());
+}
+
+#[test]
+fn a_lost_block_is_neither_present_nor_pinned_until_it_is_added_again() {
+    let (node, http) = LoneNode::start_with_http();
+    let add = |name: &str, byte: u8| {
+        fs::write(node.folder().join(name), [byte; LENGTH]).unwrap();
+        let added = node.done(&["add", "--wrap-with-directory", name]);
+        added.last().unwrap()["cid"].as_str().unwrap().to_owned()
+    };
+    let request_pin = |cid: &str| {
+        let reply = http.request("POST /pins", Some(&json!({ "cid": cid, "name": "remote" })));
+        serde_json::from_str::<Value>(reply.text()).unwrap()["requestid"].as_str().unwrap().to_owned()
+    };
+    let get = |path: &str| serde_json::from_str::<Value>(http.request(&format!("GET {path}"), None).text()).unwrap();
+    let root = add("hit", 7);
+    let intact = add("intact", 8);
+    let leaf = node.put(&[7; LENGTH]);
+    assert!(damage(node.folder(), 7));
+    assert_says(&node.run(&["scrub"]), 1, "no good copy at any member");
+
+    assert_eq!(node.run(&["has", &leaf]).code, 3);
+    assert_says(&node.run(&["stat", &leaf]), 3, "absent");
+    assert_ne!(http.rpc(&format!("block/stat?arg={leaf}")).status, 200);
+    assert_ne!(http.rpc(&format!("pin/add?arg={root}")).status, 200);
+    assert_says(&node.run(&["pin", "add", "--name", "again", &root]), 3, &leaf);
+    assert!(!node.run(&["pin", "ls"]).text().contains("again"));
+    let failed = format!("/pins/{}", request_pin(&root));
+    let pinned = format!("/pins/{}", request_pin(&intact));
+    wait_until("a failed request", PATIENCE, || get(&failed)["status"] == "failed");
+    wait_until("an intact pin", PATIENCE, || get(&pinned)["status"] == "pinned");
+    assert_eq!(get(&failed)["info"]["missing"], leaf);
+    assert_eq!(get("/pins?status=failed")["count"], 1);
+
+    add("hit", 7);
+    node.done(&["has", &leaf]);
+    node.done(&["pin", "add", "--name", "again", &root]);
+    assert_eq!(get(&failed)["status"], "pinned");
+}
+
+#[test]
+fn a_repeated_migration_repairs_a_lost_block() {
+    let (source, address) = serve_rpc();
+    let node = LoneNode::start();
+    fs::write(source.folder().join("hit"), [7; LENGTH]).unwrap();
+    let added = source.done(&["add", "--wrap-with-directory", "hit"]);
+    let file = format!("{}/hit", added.last().unwrap()["cid"].as_str().unwrap());
+    node.done(&["import", "--from", &address]);
+    assert!(damage(node.folder(), 7));
+    assert_says(&node.run(&["scrub"]), 1, "no good copy at any member");
+
+    assert_eq!(node.done(&["import", "--from", &address]).last().unwrap()["blocks"], 1);
+    assert!(node.run(&["cat", &file]).stdout == [7; LENGTH]);
 }
 
 #[test]

@@ -1,0 +1,232 @@
+//! The presence check: a block that the catalog lists is present unless it is known to be lost.
+//!
+//! A block is lost if this node has no good copy, and neither the bucket nor a member has supplied one. Only the blocks on
+//! the scrub's list are examined, so the check reads nothing while that list is empty.
+
+use core::time::Duration;
+use std::collections::BTreeSet;
+
+use blockraft_blocks::{Codec, Multihash};
+use blockraft_catalog::{Lack, Missing, PinId, PinMode, PinRoot, Row, Vertex};
+use blockraft_member::consistency::Consistency;
+use blockraft_types::LogIndex;
+use blockraft_wire::client::StoreHealth;
+use futures::future::{BoxFuture, join_all};
+use tokio::time::Instant;
+
+use crate::answer::Answer;
+use crate::node::Node;
+use crate::pins::graph::PinError;
+use crate::read::read_error::ReadError;
+use crate::scrub::state::Verdict;
+
+impl Node {
+    /// Whether the block is present. A [lost](Self::stat) block isn't.
+    ///
+    /// # Errors
+    /// As [`get`](Self::get), without reading the bytes.
+    pub async fn has(&self, multihash: Multihash, consistency: Consistency) -> Result<Answer<bool>, ReadError> {
+        let Answer { value, position } = self.stat(multihash, consistency).await?;
+        Ok(Answer { value: value.is_some(), position })
+    }
+
+    /// Whether blocks are present, all as of one moment.
+    ///
+    /// # Errors
+    /// As [`get`](Self::get).
+    pub async fn has_many(
+        &self,
+        multihashes: &[Multihash],
+        consistency: Consistency,
+    ) -> Result<Answer<Vec<bool>>, ReadError> {
+        let Answer { value, position } = self.stat_many(multihashes, consistency).await?;
+        Ok(Answer { value: value.iter().map(Option::is_some).collect(), position })
+    }
+
+    /// Length and origin of a block, or `None` when it is absent or lost.
+    ///
+    /// A block is lost while this node's copy is known to be damaged or missing, and no running member supplies a good
+    /// one. Putting the block repairs it.
+    ///
+    /// # Errors
+    /// As [`get`](Self::get), without reading the bytes.
+    pub async fn stat(&self, multihash: Multihash, consistency: Consistency) -> Result<Answer<Option<Row>>, ReadError> {
+        let mut answer = self.shared.reader.stat(multihash, consistency).await?;
+        if self.has_lost_blocks() {
+            self.hide_lost(&[multihash], core::slice::from_mut(&mut answer.value), consistency).await?;
+        }
+        Ok(answer)
+    }
+
+    /// Length and origin of several blocks, all as of one moment, with at most one read index. See [`stat`](Self::stat).
+    ///
+    /// # Errors
+    /// As [`get`](Self::get).
+    pub async fn stat_many(
+        &self,
+        multihashes: &[Multihash],
+        consistency: Consistency,
+    ) -> Result<Answer<Vec<Option<Row>>>, ReadError> {
+        let mut answer = self.shared.reader.stat_many(multihashes, consistency).await?;
+        if self.has_lost_blocks() {
+            self.hide_lost(multihashes, &mut answer.value, consistency).await?;
+        }
+        Ok(answer)
+    }
+
+    /// The catalog's row of a block, even if the block is lost. For a front end that is about to read the block: the read
+    /// then fails with its real cause, and not with "not found".
+    ///
+    /// # Errors
+    /// As [`stat`](Self::stat).
+    #[doc(hidden)]
+    pub async fn catalog_row(&self, multihash: Multihash, consistency: Consistency) -> Result<Option<Row>, ReadError> {
+        Ok(self.shared.reader.stat(multihash, consistency).await?.value)
+    }
+
+    /// Whether any block may be lost.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_lost_blocks(&self) -> bool {
+        let has_any = self.shared.reader.scrub.borrow().unrepairable().next().is_some();
+        // A store that accepts no writes can't be repaired, although the other members have the blocks.
+        has_any && (self.store_health() == StoreHealth::Working || !self.shared.copies.has_peers())
+    }
+
+    /// Up to `limit` lost blocks that a pin holds.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    #[doc(hidden)]
+    pub async fn lost_blocks_of_pin(&self, pin: PinId, limit: usize) -> Result<Vec<Vertex>, ReadError> {
+        if !self.has_lost_blocks() {
+            return Ok(Vec::new());
+        }
+        let names: Vec<Multihash> = self.shared.reader.scrub.borrow().unrepairable().copied().collect();
+        let after = preceding(pin).map(|id| (id, Codec(u64::MAX)));
+        let held = self.shared.reader.read_aside(move |rows| {
+            let mut held = Vec::new();
+            for multihash in names {
+                let holds = rows.holders(&multihash, after, 1)?.value.items;
+                held.extend(
+                    holds.into_iter().filter(|(id, _)| *id == pin).map(|(_, codec)| Vertex { multihash, codec }),
+                );
+            }
+            Ok(held)
+        });
+        let mut lost = Vec::new();
+        for vertex in held.await? {
+            if lost.len() >= limit {
+                break;
+            }
+            if self.is_lost(vertex.multihash, Duration::ZERO).await? {
+                lost.push(vertex);
+            }
+        }
+        Ok(lost)
+    }
+
+    /// Fails with [`PinError::Incomplete`] if a pin of `root` covers lost blocks, as far as the DAG's links are recorded.
+    pub(crate) fn check_none_lost(&self, root: PinRoot, mode: PinMode) -> BoxFuture<'_, Result<(), PinError>> {
+        Box::pin(async move {
+            // Each further round follows the repair of a block, which has left the list.
+            while self.has_lost_blocks() {
+                let mut missing = match mode {
+                    PinMode::Direct => vec![Missing { vertex: root.vertex(), lack: Lack::Block }],
+                    PinMode::Recursive => self.missing_below(root.vertex()).await?,
+                };
+                // The bytes of a stand-in are in the CID.
+                missing
+                    .retain(|it| self.is_unrepairable(&it.vertex.multihash) && !PinRoot::any(it.vertex).is_stand_in());
+                if missing.is_empty() {
+                    break;
+                }
+                let lost = self.lost_among(missing.iter().map(|it| it.vertex.multihash).collect(), PIN_WAIT).await?;
+                missing.retain(|it| lost.contains(&it.vertex.multihash));
+                if !missing.is_empty() {
+                    return Err(PinError::Incomplete { missing, position: self.shared.rows.state().position });
+                }
+            }
+            Ok(())
+        })
+    }
+
+    fn hide_lost<'a>(
+        &'a self,
+        names: &'a [Multihash],
+        rows: &'a mut [Option<Row>],
+        consistency: Consistency,
+    ) -> BoxFuture<'a, Result<(), ReadError>> {
+        Box::pin(async move {
+            let wait = if consistency == Consistency::Local { Duration::ZERO } else { STAT_WAIT };
+            let lost = self.lost_among(names.to_vec(), wait).await?;
+            for (name, row) in names.iter().zip(rows) {
+                if lost.contains(name) {
+                    *row = None;
+                }
+            }
+            Ok(())
+        })
+    }
+
+    /// The lost blocks among `names`. The other members get `wait` in all to supply copies.
+    async fn lost_among(&self, mut names: Vec<Multihash>, wait: Duration) -> Result<BTreeSet<Multihash>, ReadError> {
+        names.retain(|name| self.is_unrepairable(name));
+        if !names.is_empty() && !wait.is_zero() {
+            // A node that reaches no quorum knows nothing about the others' copies.
+            self.shared.reader.apply_read_index(self.shared.reader.deadline()).await?;
+        }
+        let deadline = Instant::now() + wait;
+        let mut lost = BTreeSet::new();
+        for batch in names.chunks(CHECKS_MAX) {
+            let wait = deadline.saturating_duration_since(Instant::now());
+            let checks: Vec<_> = batch.iter().map(|name| self.is_lost(*name, wait)).collect();
+            for (name, is_lost) in batch.iter().zip(join_all(checks).await) {
+                lost.extend(is_lost?.then_some(*name));
+            }
+        }
+        Ok(lost)
+    }
+
+    /// Examines a block of the scrub's list again, because the list hears of a put or of a member's return only later.
+    fn is_lost(&self, name: Multihash, wait: Duration) -> BoxFuture<'_, Result<bool, ReadError>> {
+        Box::pin(async move {
+            let reader = &self.shared.reader;
+            let copies = &self.shared.copies;
+            let mut verdict = copies.judge(name).await?;
+            if verdict == Verdict::Bad
+                && !wait.is_zero()
+                && copies.has_peers()
+                && let Some(row) = reader.look(name)?.value
+                && reader.repair(name, row.length, Instant::now() + wait).await.is_ok()
+            {
+                verdict = copies.judge(name).await?;
+            }
+            if verdict != Verdict::Bad {
+                reader.scrub.send_modify(|state| state.settle(name, verdict));
+            }
+            Ok(verdict == Verdict::Bad)
+        })
+    }
+
+    fn is_unrepairable(&self, name: &Multihash) -> bool {
+        self.shared.reader.scrub.borrow().is_unrepairable(name)
+    }
+}
+
+/// The greatest id below `pin`.
+fn preceding(pin: PinId) -> Option<PinId> {
+    Some(match pin.number.checked_sub(1) {
+        Some(number) => PinId { opened: pin.opened, number },
+        None => PinId { opened: LogIndex(pin.opened.0.checked_sub(1)?), number: u32::MAX },
+    })
+}
+
+/// How long a look-up waits for another member's copy.
+const STAT_WAIT: Duration = Duration::from_secs(1);
+
+/// A pin often follows the upload that repairs its blocks, perhaps at another member.
+const PIN_WAIT: Duration = Duration::from_secs(3);
+
+/// Copies that one call examines at once.
+const CHECKS_MAX: usize = 16;
