@@ -8,7 +8,7 @@ use blockraft_exchange::status::StoreStatus;
 use blockraft_node::NodeConfig;
 use blockraft_tests::tuning::calm;
 use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually, virtual_time};
-use blockraft_types::NodeId;
+use blockraft_types::{MembershipChange, NodeId};
 use futures::executor::block_on;
 
 /// Short waits and small chunks. The log is never compacted for its size.
@@ -74,7 +74,8 @@ async fn a_new_member_gets_all_blocks_but_a_lost_one_which_it_lists_until_the_ne
     assert!(holds(&cluster, new, 1..30));
     assert!(cluster.node(new).status().last_applied().index.0 < 30, "the member that is away may have a copy");
 
-    cluster.node(leader).remove_member(away).await.expect("remove");
+    let removal = MembershipChange::Reconfigure { promote: [].into(), remove: [away].into() };
+    cluster.node(leader).change_members_accepting_data_loss(removal).await.expect("remove");
     cluster.level().await;
     let listed = || cluster.node(new).unrepairable_blocks();
     eventually("the block is listed", PATIENCE, || (listed() == [lost]).then_some(())).await;

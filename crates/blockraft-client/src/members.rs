@@ -1,11 +1,13 @@
 //! Changing the members of the cluster.
 
+use blockraft_health::{RemovalVerdict, can_remove, furthest_applied};
 use blockraft_types::{MembershipChange, NodeId};
 use blockraft_wire::client::{Answer, ChangeMembersOutcome, GiveUpReason, Operation};
 use thiserror::Error;
 
 use crate::client::Client;
 use crate::pool::{AskError, RequestKind};
+use crate::reports::reports;
 use crate::unavailable::Unavailable;
 
 /// Why a change of members has no outcome; repeating the change is always safe.
@@ -20,6 +22,13 @@ pub enum ChangeMembersError {
     Unknown {
         /// The member asked.
         node: NodeId,
+    },
+    /// A removed member may have the last copy of a block or an IPNS key. Let the others copy it, or call
+    /// [`change_members_accepting_data_loss`](Client::change_members_accepting_data_loss).
+    #[error("{reason}")]
+    LastCopy {
+        /// What would be lost.
+        reason: String,
     },
     /// The client may not change the members.
     #[error("node {node} refuses the change: {reason}")]
@@ -40,7 +49,40 @@ impl Client {
     ///
     /// [`ChangeMembersError`]. A refused or unfinished change is an outcome.
     pub async fn change_members(&self, change: MembershipChange) -> Result<ChangeMembersOutcome, ChangeMembersError> {
-        let operation = Operation::ChangeMembers(change);
+        let changed = self.ask_for_change(Operation::ChangeMembers(change.clone())).await;
+        // The refusal has no field for a cause.
+        if let Err(ChangeMembersError::Refused { reason: GiveUpReason::Forbidden, .. }) = &changed
+            && let MembershipChange::Reconfigure { remove, .. } = &change
+            && !remove.is_empty()
+        {
+            let nodes = self.status_all().await;
+            let seen = Box::pin(reports(self, &nodes)).await;
+            if let RemovalVerdict::LastCopy(reason) = can_remove(&seen, remove, furthest_applied(&seen)) {
+                return Err(ChangeMembersError::LastCopy { reason });
+            }
+        }
+        changed
+    }
+
+    /// As [`change_members`](Self::change_members), even if a removed member has the last copy of a block or an IPNS key.
+    ///
+    /// # Errors
+    ///
+    /// [`ChangeMembersError`].
+    pub async fn change_members_accepting_data_loss(
+        &self,
+        change: MembershipChange,
+    ) -> Result<ChangeMembersOutcome, ChangeMembersError> {
+        match self.ask_for_change(Operation::ChangeMembersAcceptingDataLoss(change.clone())).await {
+            // A node of release 0.7.0 checks no copies.
+            Err(ChangeMembersError::Refused { reason: GiveUpReason::Malformed, .. }) => {
+                self.change_members(change).await
+            }
+            changed => changed,
+        }
+    }
+
+    async fn ask_for_change(&self, operation: Operation) -> Result<ChangeMembersOutcome, ChangeMembersError> {
         let mut attempts = self.pool.attempts();
         let answered = self.pool.ask(&operation, RequestKind::Repeatable, &mut attempts).await;
         match answered.map(|answered| answered.answer) {

@@ -141,7 +141,7 @@ fn fits(operation: &Operation, answer: &Answer) -> bool {
             !matches!((cursor, next), (Some(from), Some(next)) if next.after <= from.after)
         }
         (Operation::Status, Answer::Status(_))
-        | (Operation::ChangeMembers(_), Answer::ChangeMembers { .. })
+        | (Operation::ChangeMembers(_) | Operation::ChangeMembersAcceptingDataLoss(_), Answer::ChangeMembers { .. })
         | (Operation::OpenSession, Answer::SessionOpened { .. }) => true,
         (
             Operation::Put { .. }
@@ -151,6 +151,7 @@ fn fits(operation: &Operation, answer: &Answer) -> bool {
             | Operation::List { .. }
             | Operation::Status
             | Operation::ChangeMembers(_)
+            | Operation::ChangeMembersAcceptingDataLoss(_)
             | Operation::OpenSession
             | Operation::PutInSession { .. }
             | Operation::DeleteInSession { .. },

@@ -6,13 +6,15 @@ use std::sync::Arc;
 
 use blockraft_catalog::cold::Phase;
 use blockraft_driver::InForce;
-use blockraft_peers::RemovalFence;
-pub use blockraft_peers::{MembersError, MembersObstacle, MembersOutcome};
+use blockraft_health::{RemovalVerdict, can_remove, furthest_applied};
+use blockraft_peers::{MembersError as RequestError, RemovalFence};
+pub use blockraft_peers::{MembersObstacle, MembersOutcome};
 use blockraft_transport::PeerAddress;
 use blockraft_types::{Incarnation, MembershipChange, NodeId};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
+pub use crate::members_error::MembersError;
 use crate::node::Node;
 
 /// A node to be added.
@@ -77,7 +79,8 @@ impl Node {
 
     /// Removes a member for ever.
     ///
-    /// Any member may be removed, also this node, and also the leader, which hands over its leadership.
+    /// Any member may be removed, also this node, and also the leader, which hands over its leadership. The call
+    /// fails if the member may have the last copy of a block or an IPNS key.
     ///
     /// # Errors
     /// See [`MembersError`].
@@ -122,21 +125,69 @@ impl Node {
     /// # Errors
     /// See [`MembersError`].
     pub async fn change_members(&self, change: MembershipChange) -> Result<MembersOutcome, MembersError> {
+        let deadline = Instant::now() + self.shared.request_timeout;
+        if let MembershipChange::Reconfigure { remove, .. } = &change
+            && !remove.is_empty()
+        {
+            Box::pin(self.check_last_copies(remove, deadline)).await?;
+        }
+        self.request_change(&change, deadline).await
+    }
+
+    /// As [`change_members`](Self::change_members), even if a removed member has the last copy of a block or an IPNS key.
+    ///
+    /// # Errors
+    /// See [`MembersError`].
+    pub async fn change_members_accepting_data_loss(
+        &self,
+        change: MembershipChange,
+    ) -> Result<MembersOutcome, MembersError> {
+        self.request_change(&change, Instant::now() + self.shared.request_timeout).await
+    }
+
+    /// Waits until the other members have everything that the `removed` ones may have.
+    async fn check_last_copies(&self, removed: &BTreeSet<NodeId>, deadline: Instant) -> Result<(), MembersError> {
+        let refusal_time = deadline.min(Instant::now() + COPY_WAIT);
+        let mut health = self.fresh_cluster_health().await;
+        let applied = furthest_applied(&health.observations);
+        loop {
+            match can_remove(&health.observations, removed, applied) {
+                RemovalVerdict::Safe => return Ok(()),
+                RemovalVerdict::LastCopy(reason) if Instant::now() >= refusal_time => {
+                    return Err(MembersError::LastCopy { reason });
+                }
+                RemovalVerdict::Undecided if Instant::now() >= deadline => {
+                    return Err(MembersError::CopiesUnconfirmed { within: self.shared.request_timeout });
+                }
+                RemovalVerdict::LastCopy(_) | RemovalVerdict::Undecided => sleep(PAUSE).await,
+            }
+            health = self.fresh_cluster_health().await;
+        }
+    }
+
+    async fn request_change(
+        &self,
+        change: &MembershipChange,
+        deadline: Instant,
+    ) -> Result<MembersOutcome, MembersError> {
         let within = self.shared.request_timeout;
-        let deadline = Instant::now() + within;
-        while let Some(node) = self.promotes_without_bucket(&change) {
-            if deadline <= Instant::now() {
+        while let Some(node) = self.promotes_without_bucket(change) {
+            if Instant::now() >= deadline {
                 return Err(MembersError::NotYet { within, reason: MembersObstacle::NoBucket { node } });
             }
             sleep(PAUSE).await;
         }
         let rest = deadline.saturating_duration_since(Instant::now());
-        match self.shared.requests.change_members(&change, rest).await {
-            Err(MembersError::NotYet { reason, .. }) => Err(MembersError::NotYet { within, reason }),
-            ended => ended,
-        }
+        self.shared.requests.change_members(change, rest).await.map_err(|error| match error {
+            RequestError::Refused(refusal) => MembersError::Refused(refusal),
+            RequestError::NotYet { reason, .. } => MembersError::NotYet { within, reason },
+            _ => MembersError::Stopping,
+        })
     }
 }
 
-/// How long to wait before looking again whether a learner has used the bucket.
+/// How long a removal waits for a repair or for the copy of a new key before it is refused.
+const COPY_WAIT: Duration = Duration::from_secs(2);
+
+/// How long to wait before looking again at what holds up a change.
 const PAUSE: Duration = Duration::from_millis(100);

@@ -12,7 +12,7 @@
 //!   `blockraft/`, only the name is logged: `token/…` for tokens, `lost-key/…` for revoked keys, and `backup` for a
 //!   completed backup.
 //! - `config/set`, `config/unset`: the key. `config/begin` marks a change that failed at its first step.
-//! - `members/change`, `members/transfer`: `add:ID`, `promote:ID`, `remove:ID`, `revert` or `to:ID`.
+//! - `members/change`, `members/transfer`: `add:ID`, `promote:ID`, `remove:ID`, `accept-data-loss`, `revert` or `to:ID`.
 //! - `bucket/…`: the cluster's prefix, on success.
 //! - `key/…`, `name/publish`, `name/unpublish`: the key name and what it publishes.
 //! - `swarm/connect`, `swarm/disconnect`: the addresses.

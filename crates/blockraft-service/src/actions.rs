@@ -43,6 +43,7 @@ pub(crate) enum Object<'a> {
     Names([&'a str; 2]),
     Reference(&'a ReferenceChange),
     Members(&'a MembershipChange),
+    MembersAcceptingDataLoss(&'a MembershipChange),
     /// The requested leader, if any.
     Leader(Option<NodeId>),
     Scope(&'a AuditScope),
@@ -82,6 +83,9 @@ fn basic(operation: &Operation) -> Action<'_> {
             audited("block/rm", Object::Blocks(multihashes))
         }
         Operation::ChangeMembers(change) => audited("members/change", Object::Members(change)),
+        Operation::ChangeMembersAcceptingDataLoss(change) => {
+            audited("members/change", Object::MembersAcceptingDataLoss(change))
+        }
         Operation::Put { blocks } | Operation::PutInSession { blocks, .. } => {
             about("block/put", Object::Uploads(blocks))
         }

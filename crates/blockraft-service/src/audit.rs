@@ -201,6 +201,9 @@ fn texts(object: &Object<'_>) -> Vec<String> {
             promoted.chain(remove.iter().map(|node| format!("remove:{}", node.0))).collect()
         }
         Object::Members(MembershipChange::Revert) => vec!["revert".to_owned()],
+        Object::MembersAcceptingDataLoss(change) => {
+            [texts(&Object::Members(change)), vec!["accept-data-loss".to_owned()]].concat()
+        }
         Object::Leader(to) => to.iter().map(|node| format!("to:{}", node.0)).collect(),
         Object::Scope(AuditScope::Digests) => vec!["digests".to_owned()],
         Object::Scope(AuditScope::Holds) => vec!["holds".to_owned()],

@@ -8,7 +8,7 @@ use blockraft_node::{
     Outcome, ReadError, WriteError, Written,
 };
 use blockraft_transport_quic::ClientName;
-use blockraft_types::{MembershipChange, Position, Turn};
+use blockraft_types::{Position, Turn};
 use blockraft_wire::client::{
     Answer, ChangeMembersOutcome, Consistency, Cursor, DeleteOutcome, Found, GiveUpReason, LeaderHint, ListedBlock,
     Operation, Presence, PutOutcome, Refusal, Request, Response, RetryElsewhereReason, RetryLaterReason,
@@ -48,10 +48,15 @@ pub(crate) async fn perform(served: &Served, client: &ClientName, share: &mut Sh
             let position = served.node.status().last_applied();
             Ok((position, Answer::Status(status)))
         }
-        Operation::ChangeMembers(_) if client.as_str() != ADMINISTRATOR => {
+        Operation::ChangeMembers(_) | Operation::ChangeMembersAcceptingDataLoss(_)
+            if client.as_str() != ADMINISTRATOR =>
+        {
             Err(Refusal::GiveUp { reason: GiveUpReason::Forbidden })
         }
-        Operation::ChangeMembers(change) => change_members(served, change).await,
+        Operation::ChangeMembers(change) => members_changed(served, served.node.change_members(change).await),
+        Operation::ChangeMembersAcceptingDataLoss(change) => {
+            members_changed(served, served.node.change_members_accepting_data_loss(change).await)
+        }
     };
     match done {
         Ok((position, answer)) => Response::Answered { position, answer },
@@ -110,8 +115,8 @@ async fn put_names(served: &Served, share: &mut Share, multihashes: Vec<Multihas
     }
 }
 
-async fn change_members(served: &Served, change: MembershipChange) -> Done {
-    let outcome = match served.node.change_members(change).await {
+fn members_changed(served: &Served, changed: Result<MembersOutcome, MembersError>) -> Done {
+    let outcome = match changed {
         Ok(MembersOutcome::AlreadySo) => ChangeMembersOutcome::AlreadySo,
         Ok(MembersOutcome::Changed) => ChangeMembersOutcome::Changed,
         Err(MembersError::Refused(refusal)) => ChangeMembersOutcome::Refused { refusal },
@@ -121,6 +126,8 @@ async fn change_members(served: &Served, change: MembershipChange) -> Done {
         Err(MembersError::NotYet { reason: MembersObstacle::NoLeader, .. }) => {
             return Err(elsewhere(served, RetryElsewhereReason::NoLeader));
         }
+        // Every release reads this refusal. The client finds the reason in the members' reports.
+        Err(MembersError::LastCopy { .. }) => return Err(Refusal::GiveUp { reason: GiveUpReason::Forbidden }),
         Err(MembersError::Stopping) => return Err(elsewhere(served, RetryElsewhereReason::Stopping)),
         Err(_) => ChangeMembersOutcome::NotYet { refusal: None },
     };

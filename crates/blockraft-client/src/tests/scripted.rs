@@ -394,7 +394,9 @@ fn answer(operation: &Operation, blocks: &BTreeMap<blockraft_blocks::Multihash, 
         }
         Operation::OpenSession => Answer::SessionOpened { session: SessionId { opened: LogIndex(1), number: 0 } },
         Operation::Status => status(1, &[]),
-        Operation::ChangeMembers(_) => panic!("no script of these tests is asked for this"),
+        Operation::ChangeMembers(_) | Operation::ChangeMembersAcceptingDataLoss(_) => {
+            panic!("no script of these tests is asked for this")
+        }
     }
 }
 

@@ -77,13 +77,14 @@ impl Member {
 
     /// Asks the node for a change of members.
     ///
-    /// The admin has found the change safe only for the current configuration, so the node gets no time to retry.
+    /// The admin has found the change safe only for the current configuration, so the node gets no time to retry,
+    /// or to collect reports.
     pub(crate) fn change(&self, stage: &Stage, change: MembershipChange) {
         let Some(Host { node, process, .. }) = self.host() else { return };
         let (expected, limit) = (stage.shadows.configuration(self.place).clone(), stage.duration(stage.weather.tick));
         process.spawn(async move {
             if node.is_leader() && node.memberships().borrow().membership == expected {
-                drop(timeout(limit, node.change_members(change)).await);
+                drop(timeout(limit, node.change_members_accepting_data_loss(change)).await);
             }
         });
     }

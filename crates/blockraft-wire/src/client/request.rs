@@ -72,7 +72,12 @@ pub enum Operation {
     /// Tell the status of the node, in its own view.
     Status,
     /// Change the members of the cluster. Safe to repeat.
+    ///
+    /// A removal that may drop the last copy of a block or an IPNS key is
+    /// [`Forbidden`](crate::client::GiveUpReason::Forbidden).
     ChangeMembers(MembershipChange),
+    /// Change the members, even if that drops a last copy. Release 0.7.0 doesn't know this request.
+    ChangeMembersAcceptingDataLoss(MembershipChange),
     /// Open a session.
     OpenSession,
     /// Make blocks visible, each once; safe to repeat with the same turn after any outcome.
@@ -232,6 +237,7 @@ pub(super) enum WireOperation {
     Bucket(BucketOperation),
     /// A request with a type of its own.
     Swarm(Box<SwarmOperation>),
+    ChangeMembersAcceptingDataLoss(WireChange),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -263,6 +269,9 @@ impl WireOperation {
             }
             Operation::Status => Self::Status,
             Operation::ChangeMembers(change) => Self::ChangeMembers(WireChange::of(change)),
+            Operation::ChangeMembersAcceptingDataLoss(change) => {
+                Self::ChangeMembersAcceptingDataLoss(WireChange::of(change))
+            }
             Operation::OpenSession => Self::OpenSession,
             Operation::DeleteInSession { turn, multihashes } => {
                 Self::DeleteInSession { turn: *turn, multihashes: multihashes.clone() }
@@ -284,6 +293,7 @@ impl WireOperation {
             Self::List { cursor, limit, consistency } => Operation::List { cursor, limit, consistency },
             Self::Status => Operation::Status,
             Self::ChangeMembers(change) => Operation::ChangeMembers(change.change()),
+            Self::ChangeMembersAcceptingDataLoss(change) => Operation::ChangeMembersAcceptingDataLoss(change.change()),
             Self::OpenSession => Operation::OpenSession,
             Self::DeleteInSession { turn, multihashes } => Operation::DeleteInSession { turn, multihashes },
             Self::PutTimes
@@ -309,6 +319,7 @@ impl WireOperation {
             Self::List { .. }
             | Self::Status
             | Self::ChangeMembers(_)
+            | Self::ChangeMembersAcceptingDataLoss(_)
             | Self::Inspection(_)
             | Self::Bucket(_)
             | Self::Swarm(_)
@@ -328,4 +339,21 @@ fn split_blocks(blocks: &[UnverifiedBlock]) -> (Vec<BlockHead>, Vec<Bytes>) {
 fn join_blocks(heads: Vec<BlockHead>, bodies: &mut BodyReader) -> Option<Vec<UnverifiedBlock>> {
     let block = |BlockHead { multihash, length }| bodies.take(length).map(|bytes| UnverifiedBlock { multihash, bytes });
     heads.into_iter().map(block).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use blockraft_types::{MembershipChange, NodeId, Position};
+
+    use super::{Operation, Request};
+
+    #[test]
+    fn a_change_that_accepts_data_loss_has_golden_bytes() {
+        let change = MembershipChange::Reconfigure { promote: [NodeId(4)].into(), remove: [NodeId(3)].into() };
+        let request =
+            Request { position: Position::ZERO, operation: Operation::ChangeMembersAcceptingDataLoss(change) };
+        let bytes = request.encode().unwrap().into_contiguous();
+        assert!(bytes.ends_with(&[17, 1, 1, 4, 1, 3]), "{bytes:?}");
+        assert_eq!(Request::decode(bytes).unwrap(), request);
+    }
 }

@@ -90,6 +90,10 @@ fn failure(address: &PeerAddress, error: &AdmitError) -> Failure {
         AdmitError::Change(ChangeMembersError::Unavailable(why)) => {
             Failure { exit: of_unavailable(why), ..failure }.hint(AGAIN)
         }
+        AdmitError::Change(ChangeMembersError::LastCopy { .. }) => failure.hint(
+            "start the old member with its volume, or store the data again; to give the data up, first run \
+             `blockraft members remove --accept-data-loss` with the old member's id",
+        ),
         AdmitError::TimedOut => failure.hint(AGAIN),
         _ => failure,
     }

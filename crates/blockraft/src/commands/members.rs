@@ -1,5 +1,7 @@
 //! `blockraft members`.
 
+mod data_loss;
+
 use std::collections::BTreeSet;
 use std::fs;
 use std::net::{SocketAddr, ToSocketAddrs};
@@ -27,6 +29,7 @@ use tokio::time::{Instant, sleep};
 use crate::commands::admit::{self, AdmitArguments};
 use crate::commands::bucket::report;
 use crate::commands::can_stop::{self, CanStopArguments};
+use crate::commands::members::data_loss::{DataLoss, LAST_COPY_HINT};
 use crate::commands::relocate::{self, RelocateArguments};
 use crate::commands::renew::{self, RenewArguments};
 use crate::commands::status::asked::{buckets, newest_bucket, of_leader, reports};
@@ -140,6 +143,8 @@ pub(crate) struct RemoveArguments {
     #[arg(value_name = "MEMBER")]
     member: IdOrName,
     #[command(flatten)]
+    data_loss: DataLoss,
+    #[command(flatten)]
     connection: ConnectionArguments,
 }
 
@@ -151,6 +156,8 @@ pub(crate) struct ReplaceArguments {
     /// The learner to promote, by id or name
     #[arg(long, value_name = "MEMBER")]
     with: IdOrName,
+    #[command(flatten)]
+    data_loss: DataLoss,
     #[command(flatten)]
     connection: ConnectionArguments,
 }
@@ -180,25 +187,26 @@ pub(crate) async fn run(command: MembersCommand, output: &mut Output) -> Result<
         MembersCommand::Add(AddArguments { id, incarnation, address, connection }) => {
             check_dialable(&address)?;
             let change = add(NodeId(id), incarnation, &address);
-            change_members(&connection, change, Some(Member { node: NodeId(id), address }), output).await
+            change_members(&connection, change, DataLoss::REFUSE, Some(Member { node: NodeId(id), address }), output)
+                .await
         }
         MembersCommand::Move(arguments) => move_member(&arguments, output).await,
         MembersCommand::Relocate(arguments) => relocate::run(&arguments, output),
         MembersCommand::Renew(arguments) => renew::run(&arguments, output).await,
         MembersCommand::Promote(PromoteArguments { member, connection }) => {
             let id = connection.id_of(&member).await?;
-            change_members(&connection, reconfigure(Some(id), None), None, output).await
+            change_members(&connection, reconfigure(Some(id), None), DataLoss::REFUSE, None, output).await
         }
-        MembersCommand::Remove(RemoveArguments { member, connection }) => {
+        MembersCommand::Remove(RemoveArguments { member, data_loss, connection }) => {
             let id = connection.id_of(&member).await?;
-            change_members(&connection, reconfigure(None, Some(id)), None, output).await
+            change_members(&connection, reconfigure(None, Some(id)), data_loss, None, output).await
         }
-        MembersCommand::Replace(ReplaceArguments { old, with, connection }) => {
+        MembersCommand::Replace(ReplaceArguments { old, with, data_loss, connection }) => {
             let (old, with) = (connection.id_of(&old).await?, connection.id_of(&with).await?);
-            change_members(&connection, reconfigure(Some(with), Some(old)), None, output).await
+            change_members(&connection, reconfigure(Some(with), Some(old)), data_loss, None, output).await
         }
         MembersCommand::Revert(RevertArguments { connection }) => {
-            change_members(&connection, MembershipChange::Revert, None, output).await
+            change_members(&connection, MembershipChange::Revert, DataLoss::REFUSE, None, output).await
         }
         MembersCommand::Transfer(arguments) => transfer::run(arguments, output).await,
         MembersCommand::Save(SaveArguments { connection }) => save(&connection, output).await,
@@ -303,7 +311,7 @@ async fn move_member(arguments: &MoveArguments, output: &mut Output) -> Result<E
         let message = format!("node {} of {} is no member of this cluster", file.node, data.display());
         return Err(Failure::new(Exit::Failed, message).hint("nothing was changed"));
     }
-    let outcome = ask(&client, connection, add(file.node, file.incarnation, address)).await?;
+    let outcome = ask(&client, connection, add(file.node, file.incarnation, address), DataLoss::REFUSE).await?;
     let exit = told(&outcome, None, output)?;
     if exit == Exit::Done {
         let moved = Member { node: file.node, address: address.clone() };
@@ -377,7 +385,7 @@ async fn invite(arguments: &InviteArguments, output: &mut Output) -> Result<Exit
         // token.
         write_secret(out, token.to_text().as_bytes())
             .map_err(|error| Failure::failed(format_args!("writing {}", out.display()), &error))?;
-        let outcome = ask(&client, connection, add(node, token.incarnation, address)).await?;
+        let outcome = ask(&client, connection, add(node, token.incarnation, address), DataLoss::REFUSE).await?;
         if let ChangeMembersOutcome::Refused { refusal: ChangeRefusal::IdUsed { next, .. } } = outcome {
             fs::remove_file(out).map_err(|error| Failure::failed(format_args!("writing {}", out.display()), &error))?;
             node = next;
@@ -412,6 +420,7 @@ fn save_name(connection: &ConnectionArguments, invited: Member, output: &Output)
 async fn change_members(
     connection: &ConnectionArguments,
     change: MembershipChange,
+    data_loss: DataLoss,
     added: Option<Member>,
     output: &mut Output,
 ) -> Result<Exit, Failure> {
@@ -425,7 +434,7 @@ async fn change_members(
             Box::pin(only_keys::warn_before_removal(&client, *member, output)).await;
         }
     }
-    let asking = Box::pin(ask(&client, connection, change.clone()));
+    let asking = Box::pin(ask(&client, connection, change.clone(), data_loss));
     let promotes = matches!(&change, MembershipChange::Reconfigure { promote, .. } if !promote.is_empty());
     let outcome = if promotes { copying::report_during(asking, connection, output).await } else { asking.await };
     // With a short time limit, the client gives up before the leader says "not yet".
@@ -467,11 +476,12 @@ async fn ask(
     client: &Client,
     connection: &ConnectionArguments,
     change: MembershipChange,
+    data_loss: DataLoss,
 ) -> Result<ChangeMembersOutcome, Failure> {
     let deadline = Instant::now() + connection.time_max();
     let mut changed = false;
     loop {
-        match client.change_members(change.clone()).await {
+        match data_loss.request(client, change.clone()).await {
             Ok(ChangeMembersOutcome::NotYet { .. }) if Instant::now() < deadline => {
                 changed = true;
                 sleep(PAUSE).await;
@@ -479,6 +489,9 @@ async fn ask(
             // The change was begun by an earlier request of this command.
             Ok(ChangeMembersOutcome::AlreadySo) if changed => return Ok(ChangeMembersOutcome::Changed),
             Ok(outcome) => return Ok(outcome),
+            Err(error @ ChangeMembersError::LastCopy { .. }) => {
+                return Err(Failure::failed("the members were not changed", &error).hint(LAST_COPY_HINT));
+            }
             Err(error) => {
                 let exit = match &error {
                     ChangeMembersError::Unknown { .. } => Exit::Unknown,

@@ -226,6 +226,25 @@ fn a_repeated_migration_repairs_a_lost_block() {
 }
 
 #[test]
+fn a_member_that_may_have_the_last_good_copy_is_removed_only_if_the_loss_is_accepted() {
+    let mut trio = Trio::start();
+    trio.put(&[7; LENGTH]);
+    trio.wait_until("three copies", |trio| trio.done(&["status"]).iter().take(3).all(|node| node["blocks"] == 1));
+    trio.stop(3);
+    for node in [1, 2] {
+        assert!(damage(&trio.folder().join(format!("blockraft-data/node-{node}")), 7));
+    }
+    assert_says(&trio.run(&["scrub"]), 1, "no good copy at");
+
+    let refused = trio.run(&["members", "remove", "3"]);
+    assert_says(&refused, 1, "node 3 may have the last good copy of 1 block");
+    assert_says(&refused, 1, "--accept-data-loss");
+    assert_eq!(trio.done(&["members", "list"]).len(), 3);
+    trio.done(&["members", "remove", "3", "--accept-data-loss", "--timeout", "60"]);
+    trio.wait_until("two members", |trio| trio.done(&["members", "list"]).len() == 2);
+}
+
+#[test]
 fn add_with_a_cache_repairs_a_lost_block() {
     let node = LoneNode::start();
     fs::write(node.folder().join("hit"), [7; LENGTH]).unwrap();

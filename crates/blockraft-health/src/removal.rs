@@ -1,0 +1,79 @@
+//! Whether removing members drops the last copy of a block or an IPNS key.
+
+use std::collections::BTreeSet;
+
+use blockraft_types::{LogIndex, NodeId};
+use blockraft_wire::client::GroupStatus;
+
+use crate::keys::{first_and_count, keyless_names};
+use crate::observation::Observations;
+
+/// Whether members may be removed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(clippy::exhaustive_enums, reason = "a removal is safe, unsafe or undecided")]
+pub enum RemovalVerdict {
+    /// The remaining members have everything that the removed ones may have.
+    Safe,
+    /// No loss is known, but no remaining member has shown yet that it has all blocks.
+    Undecided,
+    /// The removed members may have the last copy of something, for this reason.
+    LastCopy(String),
+}
+
+/// The last entry that any member has applied.
+#[must_use]
+pub fn furthest_applied(seen: &Observations) -> LogIndex {
+    let members = seen.view().into_iter().flat_map(|view| &view.members);
+    members.filter_map(|member| Some(seen.group(member.node)?.last_applied.index)).max().unwrap_or(LogIndex(0))
+}
+
+/// Whether one remaining member has applied `applied` and lacks no block that the `removed` members may have, and
+/// whether some remaining member has each of their IPNS keys. A member that doesn't respond may have anything.
+///
+/// Under writes, one member is always ahead of the others, so pass an earlier result of [`furthest_applied`].
+#[must_use]
+pub fn can_remove(seen: &Observations, removed: &BTreeSet<NodeId>, applied: LogIndex) -> RemovalVerdict {
+    let Some(view) = seen.view() else { return RemovalVerdict::Undecided };
+    let (leaving, staying): (Vec<NodeId>, Vec<NodeId>) =
+        view.members.iter().map(|member| member.node).partition(|node| removed.contains(node));
+    // The leader refuses to remove all members.
+    if leaving.is_empty() || staying.is_empty() {
+        return RemovalVerdict::Safe;
+    }
+    let who = leaving.iter().map(|node| format!("node {node}")).collect::<Vec<_>>().join(" or ");
+    let health = |node: NodeId| seen.report(node)?.health;
+    let is_full_copy = |node: NodeId| {
+        let Some(own) = health(node) else { return false };
+        let lacks_the_same = |other: &NodeId| {
+            own.unrepairable_digest.is_some()
+                && health(*other).is_some_and(|other| other.unrepairable_digest == own.unrepairable_digest)
+        };
+        (!own.lacks_copies || leaving.iter().all(lacks_the_same))
+            && own.snapshot_blocks.is_none()
+            && seen.group(node).is_some_and(|group| group.last_applied.index >= applied)
+    };
+    let has_blocks = staying.iter().copied().any(is_full_copy);
+    let unrepairable = |node: &NodeId| Some((*node, health(*node)?.unrepairable)).filter(|(_, blocks)| *blocks > 0);
+    if !has_blocks && let Some((node, blocks)) = staying.iter().find_map(unrepairable) {
+        let noun = if blocks == 1 { "block" } else { "blocks" };
+        return RemovalVerdict::LastCopy(format!(
+            "{who} may have the last good copy of {blocks} {noun} that node {node} lacks"
+        ));
+    }
+    if let Some(keys) = first_and_count(&last_keys(seen, view, &leaving)) {
+        return RemovalVerdict::LastCopy(format!("{who} may have the last copy of the key of {keys}"));
+    }
+    if has_blocks { RemovalVerdict::Safe } else { RemovalVerdict::Undecided }
+}
+
+/// The keys that no remaining member has, except those that the leaving members report as missing too.
+fn last_keys(seen: &Observations, view: &GroupStatus, leaving: &[NodeId]) -> Vec<String> {
+    let mut remaining = view.clone();
+    remaining.members.retain(|member| !leaving.contains(&member.node));
+    let mut keys = keyless_names(seen, &remaining);
+    if leaving.iter().all(|node| seen.is_up(*node)) {
+        let lost_anyway = keyless_names(seen, view);
+        keys.retain(|key| !lost_anyway.contains(key));
+    }
+    keys
+}

@@ -1,0 +1,69 @@
+//! Whether node 3 can be removed.
+
+use blockraft_types::{LogIndex, NodeId};
+use blockraft_wire::client::MemberKind::Voter;
+use blockraft_wire::client::{KeyReport, LackingKey};
+
+use crate::RemovalVerdict::{LastCopy, Safe, Undecided};
+use crate::tests::cluster::{LAST, cluster, group, health, report, stop};
+use crate::{Observations, RemovalVerdict, can_remove};
+
+fn verdict(seen: &Observations) -> RemovalVerdict {
+    can_remove(seen, &[NodeId(3)].into(), LAST.index)
+}
+
+fn lose_block(seen: &mut Observations, node: usize) {
+    let health = health(seen, node);
+    health.unrepairable = 1;
+    health.lacks_copies = true;
+    health.unrepairable_digest = Some(7);
+}
+
+#[test]
+fn a_dead_member_can_be_removed_while_one_other_has_all_blocks() {
+    let mut seen = cluster(&[Voter; 3]);
+    stop(&mut seen, 3);
+    assert_eq!(verdict(&seen), Safe);
+    lose_block(&mut seen, 1);
+    assert_eq!(verdict(&seen), Safe);
+    group(&mut seen, 2).last_applied.index = LogIndex(29);
+    assert_eq!(verdict(&seen), LastCopy("node 3 may have the last good copy of 1 block that node 1 lacks".to_owned()));
+}
+
+#[test]
+fn a_block_that_the_others_lack_counts_unless_the_member_lacks_it_too() {
+    let mut seen = cluster(&[Voter; 3]);
+    lose_block(&mut seen, 1);
+    lose_block(&mut seen, 2);
+    assert!(matches!(verdict(&seen), LastCopy(_)));
+    lose_block(&mut seen, 3);
+    assert_eq!(verdict(&seen), Safe);
+    stop(&mut seen, 3);
+    assert!(matches!(verdict(&seen), LastCopy(_)));
+    assert_eq!(can_remove(&seen, &[NodeId(9)].into(), LAST.index), Safe, "node 9 is no member");
+}
+
+#[test]
+fn members_that_still_search_for_missing_blocks_decide_nothing() {
+    let mut seen = cluster(&[Voter; 3]);
+    health(&mut seen, 1).lacks_copies = true;
+    health(&mut seen, 2).lacks_copies = true;
+    assert_eq!(verdict(&seen), Undecided);
+}
+
+#[test]
+fn a_key_that_the_others_lack_counts_unless_the_member_lacks_it_too() {
+    let lacks = || Some(KeyReport::Lacks(vec![LackingKey::new("k51".to_owned(), true)]));
+    let refusal = LastCopy("node 3 may have the last copy of the key of the IPNS name k51".to_owned());
+    let mut seen = cluster(&[Voter; 3]);
+    report(&mut seen, 1).keys = lacks();
+    report(&mut seen, 2).keys = lacks();
+    report(&mut seen, 3).keys = Some(KeyReport::Lacks(Vec::new()));
+    assert_eq!(verdict(&seen), refusal);
+    report(&mut seen, 3).keys = lacks();
+    assert_eq!(verdict(&seen), Safe);
+    stop(&mut seen, 3);
+    assert_eq!(verdict(&seen), refusal);
+    report(&mut seen, 2).keys = Some(KeyReport::Lacks(Vec::new()));
+    assert_eq!(verdict(&seen), Safe);
+}

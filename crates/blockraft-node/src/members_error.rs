@@ -1,0 +1,42 @@
+//! Why a membership change wasn't made.
+
+use core::time::Duration;
+
+use blockraft_peers::MembersObstacle;
+use blockraft_types::ChangeRefusal;
+use thiserror::Error;
+
+/// Why a membership change isn't known to be complete.
+///
+/// Repeating the request is always safe.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum MembersError {
+    /// Refused for good: the request itself is wrong.
+    #[error("refused: {0}")]
+    Refused(ChangeRefusal),
+    /// Nothing was changed, because a removed member may have the last copy of a block or an IPNS key. Let the others
+    /// copy it, or call [`change_members_accepting_data_loss`](crate::Node::change_members_accepting_data_loss).
+    #[error("refused: {reason}")]
+    LastCopy {
+        /// What would be lost.
+        reason: String,
+    },
+    /// Nothing was changed, because no remaining member has shown in time that it has all blocks. Repeat the request.
+    #[error("no remaining member has confirmed within {within:?} that it has all blocks")]
+    CopiesUnconfirmed {
+        /// How long the node waited.
+        within: Duration,
+    },
+    /// The change isn't finished. A change that has begun continues by itself; repeat the request.
+    #[error("not done within {within:?}: {reason}")]
+    NotYet {
+        /// How long the node tried.
+        within: Duration,
+        /// The last obstacle.
+        reason: MembersObstacle,
+    },
+    /// This node is stopping or has stopped.
+    #[error("this node is stopping")]
+    Stopping,
+}
