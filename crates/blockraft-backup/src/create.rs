@@ -18,6 +18,7 @@ use crate::error::BackupError;
 use crate::inventory::{Access, Inventory};
 use crate::lock::{Lock, Purpose};
 use crate::pack_writer::{Check, PackWriter};
+use crate::recheck::Rechecked;
 use crate::repository::Repository;
 use crate::restore::OnLack;
 use crate::source::{Source, SourcePage};
@@ -36,6 +37,10 @@ pub struct Created {
     pub written_bytes: u64,
     /// The first 10,000 of the [lost blocks](Backup::lost_blocks).
     pub lost: Vec<Multihash>,
+    /// The bytes of the earlier packs that were read again.
+    pub reread_bytes: u64,
+    /// The keys of those that were damaged. Their blocks were copied again, as far as the source still has them.
+    pub damaged_packs: Vec<String>,
 }
 
 /// One state of the cluster.
@@ -50,6 +55,9 @@ struct Dump {
 
 impl Repository {
     /// Stores one state of `source`, no older than the call.
+    ///
+    /// First rereads a share of the packs, and copies the blocks of damaged ones again. The share is at least 1 GiB, and
+    /// otherwise at most a quarter. With a backup at least every week, each pack is reread every 30 days.
     ///
     /// A call that fails or is dropped leaves packs, which the next call uses.
     ///
@@ -79,8 +87,14 @@ impl Repository {
     ) -> Result<Created, BackupError> {
         let (mut new_blocks, mut written_bytes) = (0, 0);
         let mut missed = Sorter::new(Order::Name)?.finish()?;
+        let start = source.time().await.unwrap_or_else(now);
+        let Rechecked { record, bytes: reread_bytes, damaged: damaged_packs, inventory: mut loaded } =
+            self.recheck(start).await?;
         for _ in 0..PASSES_MAX {
-            let inventory = Inventory::load(&self.store, Access::Write).await?;
+            let inventory = match loaded.take() {
+                Some(inventory) => inventory,
+                None => Inventory::load(&self.store, Access::Write).await?,
+            };
             let time = source.time().await.unwrap_or_else(now);
             let Some(Dump { state, formation, ancestors, spool, lacking }) = read_dump(source, &inventory).await?
             else {
@@ -102,11 +116,12 @@ impl Repository {
             let mut backup = Backup::new(id, cluster, time, position, (blocks, bytes));
             (backup.chunks, backup.formation, backup.lost_blocks) = (chunks, formation, missed.count);
             backup.ancestors = ancestors;
+            backup.recheck = Some(record);
             if let Some(store) = KeyStore::of(self) {
                 written_bytes += store.save(source, &mut backup).await?;
             }
             self.publish(&backup, lock).await?;
-            return Ok(Created { backup, new_blocks, written_bytes, lost });
+            return Ok(Created { backup, new_blocks, written_bytes, lost, reread_bytes, damaged_packs });
         }
         Err(BackupError::Outrun)
     }

@@ -180,7 +180,7 @@ impl Repository {
     }
 }
 
-pub(crate) fn by_place(entries: &Entries) -> std::io::Result<Entries> {
+fn by_place(entries: &Entries) -> std::io::Result<Entries> {
     let (mut cursor, mut sorter) = (entries.cursor(), Sorter::new(Order::Place)?);
     while let Some(entry) = cursor.next()? {
         sorter.push(entry)?;

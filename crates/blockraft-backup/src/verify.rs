@@ -2,15 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use blockraft_packs::index::Index;
-use blockraft_packs::layout::{MANIFESTS, PACKS, list, read};
+use blockraft_packs::layout::{MANIFESTS, PACKS, list};
 use blockraft_packs::manifest::{self, Backup};
-use blockraft_packs::pack::scan;
 
-use crate::entries::Entry;
 use crate::error::BackupError;
-use crate::intact::{Search, by_place};
+use crate::intact::Search;
 use crate::inventory::{Access, Inventory};
+use crate::recheck::OnUnreadable;
 use crate::repository::{Listing, Repository};
 use crate::restore::OnLack;
 
@@ -62,7 +60,8 @@ impl Repository {
             Depth::Names => inventory.copies.clone(),
             Depth::Blocks => self.sound_copies(&inventory, &mut damaged).await?,
             Depth::Repair => {
-                self.rewrite_indexes(&inventory, &mut damaged).await?;
+                let all = (0..inventory.packs.len() as u64).collect();
+                self.rewrite_indexes(&inventory, &all, OnUnreadable::Fail, &mut damaged).await?;
                 Inventory::load(&self.store, Access::Write).await?.copies.clone()
             }
         };
@@ -104,33 +103,5 @@ impl Repository {
     /// As [`newest_intact`](Self::newest_intact).
     pub async fn whole_checkpoint(&self, depth: Depth) -> Result<Option<Backup>, BackupError> {
         Ok(self.newest_intact(&Search { reads_blocks: depth != Depth::Names, ..Search::default() }).await?.state)
-    }
-
-    /// Makes each index list exactly the sound blocks of its pack, including blocks dropped by an earlier repair.
-    async fn rewrite_indexes(&self, inventory: &Inventory, damaged: &mut BTreeSet<String>) -> Result<(), BackupError> {
-        let mut copies = by_place(&inventory.copies)?.cursor();
-        let (mut done, total) = (0, inventory.packs.iter().map(|pack| pack.bytes).sum());
-        for (group, pack) in (0..).zip(&inventory.packs) {
-            let key = pack.id.pack_key();
-            let bytes = read(&*self.store, &key, 0..pack.bytes).await?.unwrap_or_default();
-            let (mut sound, mut listed) = (BTreeSet::from_iter(scan(&bytes).blocks), 0);
-            while let Some(entry @ Entry { name, offset, length, .. }) = copies.next_if(|entry| entry.group == group)? {
-                listed += 1;
-                // A scan doesn't get past a damaged length.
-                let body = bytes.get(offset as usize..entry.end() as usize);
-                if sound.contains(&(name, offset, length)) || body.is_some_and(|body| name.names(body)) {
-                    sound.insert((name, offset, length));
-                } else {
-                    damaged.insert(key.clone());
-                }
-            }
-            if damaged.contains(&key) || sound.len() != listed {
-                let index = Index { pack_bytes: pack.bytes, blocks: sound.into_iter().collect() };
-                self.store.put(&pack.id.index_key(), index.encode()).await?;
-            }
-            done += pack.bytes;
-            (self.progress)(done, total);
-        }
-        Ok(())
     }
 }

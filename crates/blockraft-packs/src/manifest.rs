@@ -49,10 +49,34 @@ pub struct Backup {
     /// The keys that an encrypted backup should have but lacks, each with the reason.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub missing_keys: Vec<String>,
+    /// How far the rereading of packs had come with this backup. Checkpoints have none, and releases up to 0.7.0 neither
+    /// write nor read it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recheck: Option<Recheck>,
     /// The layers below the chunks.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     below: Vec<Layer>,
     format: u32,
+}
+
+/// The progress of the rereading of packs, which each backup continues.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Recheck {
+    /// One more than that of the previous backup, whatever the clocks say.
+    pub number: u64,
+    /// When the backup began, in seconds since 1970.
+    pub time: u64,
+    /// The first 32 bits of the pack id at which the next backup continues.
+    pub next: u32,
+}
+
+impl Recheck {
+    /// A record with these fields.
+    #[must_use]
+    pub const fn new(number: u64, time: u64, next: u32) -> Self {
+        Self { number, time, next }
+    }
 }
 
 /// A dump or an increment. The fields are those of the [`Backup`] that stored the chunks.
@@ -87,6 +111,7 @@ impl Backup {
             lost_blocks: 0,
             swarm_keys: None,
             missing_keys: Vec::new(),
+            recheck: None,
             below: Vec::new(),
             format: FORMAT,
         }

@@ -84,6 +84,27 @@ async fn a_long_backup_needs_no_right_to_delete() {
 }
 
 #[tokio::test]
+async fn a_backup_replaces_an_unreadable_pack_but_blames_no_pack_for_an_outage() {
+    let store = MemoryObjects::new();
+    let mut cluster = Cluster::with(1..4);
+    repository(&store).create(&mut cluster).await.unwrap();
+    let (pack, _) = objects(&store, "packs").await.pop_first().unwrap();
+    let failing = |error: ObjectError| {
+        let pack = pack.clone();
+        Repository::new(line(&store, move |verb, key| (verb == "get" && key == pack).then(|| error.clone())))
+    };
+    let indexes = objects(&store, "indexes").await;
+    assert!(matches!(failing(ObjectError::outage("busy")).create(&mut cluster).await, Err(BackupError::Store(_))));
+    assert_eq!(objects(&store, "indexes").await, indexes);
+
+    let with_bad_sector = failing(ObjectError::new(ErrorKind::Unavailable, "input/output error"));
+    let created = with_bad_sector.create(&mut cluster).await.unwrap();
+    assert_eq!((created.new_blocks, created.damaged_packs), (3, vec![pack.clone()]));
+    let verified = with_bad_sector.verify(Depth::Blocks).await.unwrap();
+    assert!(matches!(verified.backups[..], [(_, Ok(())), (_, Ok(()))]), "{verified:?}");
+}
+
+#[tokio::test]
 async fn a_lock_of_tomorrow_ages_from_its_first_sight() {
     let store = MemoryObjects::new();
     store.put(&format!("locks/prune-{}-0123456789abcdef", now() + 86_400), "\n".into()).await.unwrap();

@@ -237,6 +237,22 @@ fn refusals_and_a_damaged_pack_name_their_cure() {
     assert_eq!(trio.done(&["backup", "restore", "safe", "--data", "new"])[0]["lost_blocks"], 0);
 }
 
+#[test]
+fn a_backup_replaces_a_damaged_pack_that_it_would_reuse() {
+    let node = LoneNode::start();
+    node.put(b"precious");
+    node.done(&["backup", "create", "safe"]);
+    let pack = fs::read_dir(node.folder().join("safe/packs")).unwrap().next().unwrap().unwrap();
+    let mut bytes = fs::read(pack.path()).unwrap();
+    *bytes.last_mut().unwrap() ^= 1;
+    fs::write(pack.path(), bytes).unwrap();
+
+    let created = node.done(&["backup", "create", "safe"]).remove(0);
+    assert_eq!(created["damaged_packs"], json!([format!("packs/{}", pack.file_name().display())]));
+    assert_eq!(created["new_blocks"], 1);
+    assert_eq!(node.done(&["backup", "verify", "safe"]).len(), 2);
+}
+
 /// The archive has a target of format 1, and the cluster's answers at the time of its backup.
 #[test]
 fn a_backup_of_the_first_format_restores() {

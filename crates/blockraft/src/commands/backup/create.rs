@@ -41,14 +41,15 @@ pub(super) async fn run(
     progress.finish();
     let nodes = client.status_all().await;
     let fault = catalog_fault(&reports(&client, &nodes).await);
-    let Created { backup, new_blocks, written_bytes, lost, .. } = created.map_err(|error| match (&error, &fault) {
-        (BackupError::Source(cause), Some(fault))
-            if matches!(cause.downcast_ref(), Some(GraphError::Unavailable(_))) =>
-        {
-            target.failure(&error).hint(format!("a member whose catalog may be wrong refuses backups; {fault}"))
-        }
-        _ => target.failure(&error),
-    })?;
+    let Created { backup, new_blocks, written_bytes, lost, reread_bytes, damaged_packs, .. } =
+        created.map_err(|error| match (&error, &fault) {
+            (BackupError::Source(cause), Some(fault))
+                if matches!(cause.downcast_ref(), Some(GraphError::Unavailable(_))) =>
+            {
+                target.failure(&error).hint(format!("a member whose catalog may be wrong refuses backups; {fault}"))
+            }
+            _ => target.failure(&error),
+        })?;
     if let Err(error) = source.finish(&backup).await {
         output.warn(format_args!("the backup is complete, but metrics may not show it: {}", causes(&error)));
     }
@@ -61,6 +62,13 @@ pub(super) async fn run(
     for key in &backup.missing_keys {
         output.warn(escaped(format_args!("the backup lacks {key}")));
     }
+    if !damaged_packs.is_empty() {
+        damaged_packs.iter().for_each(|key| output.warn(format_args!("{key} is damaged or unreadable")));
+        output.warn(
+            "the affected blocks were copied again, as far as the cluster still has them; check the target's storage, \
+             and run `blockraft backup verify` to check the other packs and the earlier backups",
+        );
+    }
     if let Some(fault) = fault {
         output.warn(format_args!("keep the earlier backups until the catalogs agree; {fault}"));
     }
@@ -70,6 +78,8 @@ pub(super) async fn run(
         let mut object = ls::object(&backup, &repository);
         (object["new_blocks"], object["written_bytes"]) = (json!(new_blocks), json!(written_bytes));
         object["lost"] = json!(lost);
+        object["reread_bytes"] = json!(reread_bytes);
+        object["damaged_packs"] = json!(damaged_packs);
         object["missing_keys"] = json!(backup.missing_keys);
         object
     })?;
@@ -98,10 +108,14 @@ Requires the `admin` credentials. After a failure, run the command again: blocks
 that were already copied are kept. Up to 10,000 blocks that all members have
 lost are skipped and listed, and the exit code is then 1.
 
+Each run rereads a share of the earlier packs, and copies damaged blocks again.
+With a backup at least every week, each pack is reread every 30 days. A run
+reads 1 GiB or its share, whichever is more: 1/30 per day, and at most 1/4.
+
 An encrypted backup includes the peer and IPNS keys. A warning names any that
 are missing, for example because a member is down.
 
 Prints the backup id.
 JSON: {\"id\", \"cluster\", \"formation\", \"time\", \"index\", \"blocks\", \"bytes\",
   \"new_blocks\", \"written_bytes\", \"lost_blocks\", \"lost\": their CIDs, \"has_keys\",
-  \"missing_keys\", \"encrypted\"}";
+  \"missing_keys\", \"encrypted\", \"reread_bytes\", \"damaged_packs\"}";
