@@ -23,7 +23,7 @@ use crate::repository::Repository;
 use crate::restore::OnLack;
 use crate::source::{Source, SourcePage};
 use crate::swarm_keys::KeyStore;
-use crate::{formation, lineage};
+use crate::{formation, lineage, omitted_keys};
 
 /// A new backup, and its cost.
 #[derive(Clone, Debug)]
@@ -48,6 +48,8 @@ struct Dump {
     state: CatalogState,
     formation: Option<u64>,
     ancestors: BTreeMap<String, Position>,
+    /// The names of the cluster's IPNS keys.
+    ipns_keys: Vec<String>,
     spool: Spool,
     /// The blocks without a copy in the repository, in log order: the blocks of a file then share packs.
     lacking: Entries,
@@ -96,7 +98,8 @@ impl Repository {
                 None => Inventory::load(&self.store, Access::Write).await?,
             };
             let time = source.time().await.unwrap_or_else(now);
-            let Some(Dump { state, formation, ancestors, spool, lacking }) = read_dump(source, &inventory).await?
+            let Some(Dump { state, formation, ancestors, ipns_keys, spool, lacking }) =
+                read_dump(source, &inventory).await?
             else {
                 continue;
             };
@@ -117,8 +120,12 @@ impl Repository {
             (backup.chunks, backup.formation, backup.lost_blocks) = (chunks, formation, missed.count);
             backup.ancestors = ancestors;
             backup.recheck = Some(record);
-            if let Some(store) = KeyStore::of(self) {
-                written_bytes += store.save(source, &mut backup).await?;
+            match KeyStore::of(self) {
+                Some(store) => written_bytes += store.save(source, &mut backup).await?,
+                None => backup.missing_keys = omitted_keys::describe(&ipns_keys, omitted_keys::NOT_ENCRYPTED),
+            }
+            if backup.swarm_keys.is_none() && backup.missing_keys.is_empty() {
+                backup.missing_keys = omitted_keys::describe(&ipns_keys, omitted_keys::NO_SWARM);
             }
             self.publish(&backup, lock).await?;
             return Ok(Created { backup, new_blocks, written_bytes, lost, reread_bytes, damaged_packs });
@@ -187,6 +194,7 @@ impl Repository {
 async fn read_dump(source: &mut dyn Source, inventory: &Inventory) -> Result<Option<Dump>, BackupError> {
     let (mut spool, mut lacking, mut copies) = (Spool::new()?, Sorter::new(Order::Place)?, inventory.copies.cursor());
     let (mut state, mut formation, mut ancestors, mut import) = (None, None, BTreeMap::new(), DryImport::new());
+    let mut ipns_keys = Vec::new();
     for number in 0.. {
         let bytes = match source.page(number).await.map_err(BackupError::Source)? {
             SourcePage::Next(bytes) => bytes,
@@ -198,6 +206,7 @@ async fn read_dump(source: &mut dyn Source, inventory: &Inventory) -> Result<Opt
         state = state.or(page.state());
         formation = formation.or_else(|| formation::on_page(&page));
         ancestors.extend(lineage::on_page(&page));
+        ipns_keys.extend(omitted_keys::on_page(&page));
         for row in page.rows() {
             let (name, length) = (row.multihash, row.row.length);
             if copies.seek(&name)?.is_none() {
@@ -208,7 +217,7 @@ async fn read_dump(source: &mut dyn Source, inventory: &Inventory) -> Result<Opt
     }
     import.finish().map_err(BackupError::InconsistentSource)?;
     let state = state.ok_or_else(|| BackupError::InconsistentSource("the dump has no state".into()))?;
-    Ok(Some(Dump { state, formation, ancestors, spool, lacking: lacking.finish()? }))
+    Ok(Some(Dump { state, formation, ancestors, ipns_keys, spool, lacking: lacking.finish()? }))
 }
 
 /// The first blocks of `missed`, if an earlier state missed each with the same row. Such a block wasn't deleted: it is lost.

@@ -20,6 +20,7 @@ use futures::TryStreamExt;
 use crate::entries::{Entries, Order, Sorter};
 use crate::error::BackupError;
 use crate::inventory::{Access, Inventory};
+use crate::omitted_keys;
 use crate::points::read_manifest;
 use crate::repository::Repository;
 use crate::restore::{Lack, OnLack};
@@ -54,6 +55,8 @@ pub(crate) struct Missing {
     pub(crate) lack: Lack,
     /// The one that was stored first, with its log index.
     oldest: Option<(LogIndex, Multihash)>,
+    /// The names of the state's IPNS keys, which are missing too unless it is encrypted.
+    pub(crate) ipns_keys: Vec<String>,
 }
 
 /// The damage that a search has found. Thousands of points may share it, and their catalogs needn't be read.
@@ -129,7 +132,7 @@ impl Repository {
         if let Err(BackupError::Damaged { key, .. }) = &missing {
             findings.chunks.remove(key);
         }
-        let Missing { lack, oldest } = missing?;
+        let Missing { lack, oldest, .. } = missing?;
         findings.blocks.extend(oldest.map(|oldest| (epoch.to_owned(), oldest)));
         lack.check(state, on_lack)
     }
@@ -138,6 +141,7 @@ impl Repository {
     pub(crate) async fn missing_blocks(&self, state: &Backup, copies: &Entries) -> Result<Missing, BackupError> {
         let (mut pages, mut copies, mut missing) = (self.checked_catalog(state), copies.cursor(), Missing::default());
         while let Some(page) = pages.try_next().await? {
+            missing.ipns_keys.extend(omitted_keys::on_page(&page));
             for row in page.rows() {
                 if copies.seek(&row.multihash)?.is_none() {
                     let block = (row.row.created.index, row.multihash);

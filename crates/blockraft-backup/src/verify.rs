@@ -1,6 +1,6 @@
 //! Checks that every backup could be restored.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_packs::layout::{MANIFESTS, PACKS, list};
 use blockraft_packs::manifest::{self, Backup};
@@ -8,6 +8,7 @@ use blockraft_packs::manifest::{self, Backup};
 use crate::error::BackupError;
 use crate::intact::Search;
 use crate::inventory::{Access, Inventory};
+use crate::omitted_keys;
 use crate::recheck::OnUnreadable;
 use crate::repository::{Listing, Repository};
 use crate::restore::OnLack;
@@ -34,6 +35,9 @@ pub struct Verified {
     pub damaged: BTreeSet<String>,
     /// If the newest checkpoint or restore point is damaged: the [newest intact](Repository::newest_intact) one.
     pub fallback: Option<Backup>,
+    /// By id, the [missing keys](Backup::missing_keys) of each backup that has left any out. Checkpoints never have keys,
+    /// and aren't listed.
+    pub missing_keys: BTreeMap<String, Vec<String>>,
 }
 
 impl Repository {
@@ -66,8 +70,19 @@ impl Repository {
             }
         };
         let mut results: Vec<_> = unreadable.into_iter().map(|(id, error)| (id, Err(error))).collect();
+        let mut missing_keys = BTreeMap::new();
         for backup in backups {
-            let blocks = self.missing_blocks(&backup, &sound).await.and_then(|it| it.lack.check(&backup, OnLack::Fail));
+            let missing = self.missing_blocks(&backup, &sound).await;
+            // An unencrypted backup of release 0.7.0 doesn't list its missing keys.
+            let is_keyless = !self.is_encrypted() && !backup.is_checkpoint && backup.swarm_keys.is_none();
+            let keys = match &missing {
+                Ok(missing) if is_keyless => omitted_keys::describe(&missing.ipns_keys, omitted_keys::NOT_ENCRYPTED),
+                Ok(_) | Err(_) => backup.missing_keys.clone(),
+            };
+            if !keys.is_empty() {
+                missing_keys.insert(backup.id.clone(), keys);
+            }
+            let blocks = missing.and_then(|it| it.lack.check(&backup, OnLack::Fail));
             match blocks.and(self.swarm_keys(&backup).await.map(drop)) {
                 Err(error @ (BackupError::Store(_) | BackupError::Temporary(_))) => return Err(error),
                 result => results.push((backup.id, result)),
@@ -94,7 +109,7 @@ impl Repository {
             }
             _ => None,
         };
-        Ok(Verified { backups: results, damaged, fallback })
+        Ok(Verified { backups: results, damaged, fallback, missing_keys })
     }
 
     /// The state that [`newest_intact`](Self::newest_intact) finds, which may be a restore point.

@@ -46,7 +46,7 @@ pub struct Backup {
     /// Length and digest of the object with the peer and IPNS keys. Only an encrypted backup can have one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub swarm_keys: Option<(u64, String)>,
-    /// The keys that an encrypted backup should have but lacks, each with the reason.
+    /// The keys that the backup lacks, each with the reason. Releases up to 0.7.0 list them only in an encrypted backup.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub missing_keys: Vec<String>,
     /// How far the rereading of packs had come with this backup. Checkpoints have none, and releases up to 0.7.0 neither

@@ -1,6 +1,7 @@
 //! Backups of a running cluster, and restores into a new data directory. The crate `blockraft-backup` keeps the backups.
 
 mod denylists;
+mod left_out_keys;
 mod names;
 mod new_bucket;
 mod offline_host;
@@ -10,6 +11,7 @@ mod root;
 mod source;
 mod unfinished;
 
+pub use left_out_keys::last_backup_lacks_keys;
 pub use new_bucket::Takeover;
 #[cfg(test)]
 pub(crate) use restore::restore_through;

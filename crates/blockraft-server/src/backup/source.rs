@@ -13,6 +13,8 @@ use blockraft_wire::client::{DumpAnswer, DumpOperation};
 use bytes::Bytes;
 use tokio::task::spawn_blocking;
 
+use crate::backup::left_out_keys;
+
 /// A cluster as the [`Source`] of backups.
 #[derive(Debug)]
 pub struct ClusterSource {
@@ -31,13 +33,15 @@ impl ClusterSource {
     }
 
     /// Lets the node reclaim the blocks that were deleted during the backup, and records the time of the backup for the
-    /// cluster's metrics, unless blocks were lost. Without the call, the node waits five minutes.
+    /// cluster's metrics, unless blocks were lost. Without the call, the node waits five minutes. Also records whether
+    /// the backup has left keys out.
     ///
     /// # Errors
     /// The time may not be recorded. The backup is complete all the same.
     pub async fn finish(self, backup: &Backup) -> Result<(), GraphError> {
         self.client.dump(&DumpOperation::Close { dump: self.dump }).await?;
-        if 0 < backup.lost_blocks {
+        left_out_keys::record(&self.client, backup).await?;
+        if backup.lost_blocks > 0 {
             return Ok(());
         }
         let expected = self.client.reference(LAST_BACKUP, Consistency::Linearizable).await?;

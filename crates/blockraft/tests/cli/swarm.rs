@@ -151,6 +151,44 @@ fn only_an_encrypted_backup_has_the_keys_and_a_restore_brings_them_back_on_reque
 }
 
 #[test]
+fn create_verify_and_status_tell_that_a_backup_left_a_key_out() {
+    let mut node = LoneNode::start_with_settings(FETCHING);
+    let warns = || node.run(&["status"]).stderr.contains("the last backup lacks");
+    node.done(&["key", "gen", "deleted"]);
+    node.done(&["key", "rm", "deleted"]);
+    assert_eq!(node.done(&["backup", "create", "clear"])[0]["missing_keys"], serde_json::json!([]));
+    assert!(!warns());
+
+    node.done(&["key", "gen", "site"]);
+    let created = node.run(&["backup", "create", "clear", "--json"]);
+    assert!(created.code == 0 && created.stderr.contains("lacks the IPNS key"), "{}", created.stderr);
+    let backup = created.objects().remove(0);
+    let keys = backup["missing_keys"].as_array().unwrap();
+    assert!(matches!(&keys[..], [key] if key.as_str().unwrap().contains("\"site\"")), "{keys:?}");
+    assert!(warns());
+    assert_eq!(node.done(&["status"])[0]["backup_lacks_keys"], true);
+
+    // Release 0.7.0 wrote no list.
+    let id = backup["id"].as_str().unwrap();
+    let manifest = node.folder().join("clear/manifests").join(id);
+    let mut old = blockraft_backup::Backup::decode(id, &fs::read(&manifest).unwrap()).unwrap();
+    old.missing_keys.clear();
+    fs::write(&manifest, old.encode()).unwrap();
+    let verified = node.run(&["backup", "verify", "clear", "--json"]);
+    assert!(verified.code == 0 && verified.stderr.contains("lacks the IPNS key"), "{}", verified.stderr);
+    assert_eq!(verified.objects().iter().find(|it| it["id"] == id).unwrap()["missing_keys"], backup["missing_keys"]);
+
+    node.done(&["backup", "keygen", "backup.key"]);
+    node.done(&["backup", "create", "safe", "--encryption-key", "backup.key"]);
+    assert!(!warns());
+
+    node.kill();
+    node.start_again();
+    let created = node.done(&["backup", "create", "safe", "--encryption-key", "backup.key"]).remove(0);
+    assert!(created["missing_keys"][0].as_str().unwrap().contains("no member has its swarm"), "{created}");
+}
+
+#[test]
 fn keys_and_a_peer_id_are_imported_from_a_backup_into_a_running_cluster() {
     let mut node = LoneNode::start_with_settings(FETCHING);
     let run = |node: &LoneNode, line: &str| {

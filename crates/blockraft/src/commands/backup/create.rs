@@ -51,7 +51,8 @@ pub(super) async fn run(
             _ => target.failure(&error),
         })?;
     if let Err(error) = source.finish(&backup).await {
-        output.warn(format_args!("the backup is complete, but metrics may not show it: {}", causes(&error)));
+        output
+            .warn(format_args!("the backup is complete, but `status` and metrics may not show it: {}", causes(&error)));
     }
     if backup.formation.is_none() {
         output.warn(
@@ -112,8 +113,9 @@ Each run rereads a share of the earlier packs, and copies damaged blocks again.
 With a backup at least every week, each pack is reread every 30 days. A run
 reads 1 GiB or its share, whichever is more: 1/30 per day, and at most 1/4.
 
-An encrypted backup includes the peer and IPNS keys. A warning names any that
-are missing, for example because a member is down.
+Only an encrypted backup includes the peer and IPNS keys. A warning names each
+IPNS key that is left out, for that reason or because a member is down, and
+`blockraft status` warns until a backup has them all.
 
 Prints the backup id.
 JSON: {\"id\", \"cluster\", \"formation\", \"time\", \"index\", \"blocks\", \"bytes\",

@@ -1,6 +1,7 @@
 //! `blockraft backup verify`.
 
 use blockraft_backup::{BackupError, Depth, Verified};
+use blockraft_input::shown::escaped;
 use clap::Args;
 use serde_json::json;
 
@@ -32,16 +33,23 @@ pub(super) async fn run(Arguments { target, quick, repair }: Arguments, output: 
     };
     let verified = repository.verify(depth).await;
     progress.finish();
-    let Verified { backups, damaged, fallback, .. } = verified.map_err(|error| target.failure(&error))?;
+    let Verified { backups, damaged, fallback, missing_keys, .. } = verified.map_err(|error| target.failure(&error))?;
     for (id, result) in &backups {
         let error = result.as_ref().err().map(ToString::to_string);
-        let object = || json!({ "id": id, "restorable": error.is_none(), "error": error, "encrypted": repository.is_encrypted() });
+        let keys = missing_keys.get(id).map(Vec::as_slice).unwrap_or_default();
+        let object = || json!({ "id": id, "restorable": error.is_none(), "error": error, "encrypted": repository.is_encrypted(), "missing_keys": keys });
         output.line(format_args!("{id}  {}", error.as_deref().unwrap_or("ok")), object)?;
     }
     output.flush()?;
     output.remark(ls::encryption(&repository));
     if quick {
         output.remark("Not checked: the contents of blocks. Run without --quick to verify their hashes.");
+    }
+    if let Some((id, keys)) = missing_keys.last_key_value() {
+        keys.iter().for_each(|key| output.warn(escaped(format_args!("backup {id} lacks {key}"))));
+    }
+    if missing_keys.len() > 1 {
+        output.warn(format_args!("earlier backups that lack keys: {}; --json lists them", missing_keys.len() - 1));
     }
     damaged.iter().for_each(|key| output.warn(format_args!("{key} is damaged or missing")));
     if let Some(state) = fallback {
@@ -81,6 +89,6 @@ Reads all blocks and verifies their hashes. No running cluster is needed. In a
 cluster's prefix, checks all checkpoints but only the newest restore point. Run
 --repair also after you replace a damaged pack with an intact copy.
 
-Prints `ID  ok` or an error for each backup.
-JSON: {\"id\", \"restorable\", \"error\", \"encrypted\"}
+Prints `ID  ok` or an error for each backup, and warns of keys that were left out.
+JSON: {\"id\", \"restorable\", \"error\", \"encrypted\", \"missing_keys\"}
 Exit code 1: damage was found.";

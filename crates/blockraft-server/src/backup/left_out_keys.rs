@@ -1,0 +1,45 @@
+//! The cluster's record that its last backup left keys out: a reference with their number, which exists only then.
+
+use blockraft_backup::Backup;
+use blockraft_catalog::{Reserved, Target};
+use blockraft_client::{Client, Consistency, GraphError, ReferenceChange};
+
+/// Whether the last backup left out IPNS or peer keys, as far as the responding member knows.
+///
+/// # Errors
+/// The request failed.
+pub async fn last_backup_lacks_keys(client: &Client) -> Result<bool, GraphError> {
+    Ok(client.reference(NAME, Consistency::Local).await?.is_some())
+}
+
+/// Makes the record describe `backup`. Writes nothing if it does already.
+pub(super) async fn record(client: &Client, backup: &Backup) -> Result<(), GraphError> {
+    let expected = client.reference(NAME, Consistency::Linearizable).await?.map(|reference| reference.current.target);
+    let target = target(backup.missing_keys.len()).map(|target| target.0);
+    if expected == target {
+        return Ok(());
+    }
+    match client.change_reference(ReferenceChange { name: NAME.into(), expected, target }).await {
+        // Another backup has just ended.
+        Err(GraphError::ReferenceDiffers) => Ok(()),
+        changed => changed,
+    }
+}
+
+fn target(count: usize) -> Option<Target> {
+    Target::of_record(&(count as u64)).ok().filter(|_| count > 0)
+}
+
+const NAME: &str = Reserved::BackupLacksKeys.prefix();
+
+#[cfg(test)]
+mod tests {
+    use super::{NAME, target};
+
+    #[test]
+    fn the_record_has_golden_bytes() {
+        assert_eq!(NAME, "blockraft/backup-lacks-keys");
+        assert_eq!(target(3).unwrap().0.to_bytes(), b"\x01\x55\x00\x02\x01\x03");
+        assert_eq!(target(0), None);
+    }
+}
