@@ -421,12 +421,15 @@ impl KeySet {
         members.sort_by_key(|node| *node != self.client.pool.current());
         // A second member would make another key.
         let is_repeatable = !matches!(request, SwarmOperation::AddKey(_, None));
+        let is_export = matches!(request, SwarmOperation::ExportKey(_));
         for node in members {
             match self.client.ask_member(node, request).await {
                 Err(error @ (SwarmError::Away { .. } | SwarmError::Failed { fault: SwarmFault::Off, .. })) => {
                     reasons.push(error.to_string());
                 }
                 Err(error @ SwarmError::Cluster(GraphError::Unknown { .. })) if is_repeatable => unknown = Some(error),
+                // This member's copy may be damaged.
+                Err(error @ SwarmError::Failed { fault: SwarmFault::Failed, .. }) if is_export => unknown = Some(error),
                 answer => return Ok((node, answer?)),
             }
         }

@@ -1,4 +1,4 @@
-//! Finds IPNS keys that no member has, or only one, and names that several keys have.
+//! Finds IPNS keys that no member has, or only one, damaged copies, and names that several keys have.
 
 use blockraft_types::NodeId;
 use blockraft_wire::client::{GroupStatus, KeyReport, LackingKey};
@@ -19,6 +19,12 @@ pub(crate) fn unreplicated_keys(seen: &Observations, view: &GroupStatus, node: N
 /// A name that several keys have. Copied key files cause that, and so can keys from release 0.6.0 or earlier.
 pub(crate) fn conflicting_key_name(seen: &Observations, view: &GroupStatus) -> Option<String> {
     view.members.iter().find_map(|member| seen.report(member.node)?.key_conflict.clone())
+}
+
+/// The members with a damaged copy of a key, and the key's IPNS name. Leaves out the keys that are `lost` altogether.
+pub(crate) fn damaged_copies(seen: &Observations, view: &GroupStatus, lost: &[String]) -> Vec<(NodeId, String)> {
+    let damaged = |node: NodeId| Some((node, seen.report(node)?.damaged_key.clone()?));
+    view.members.iter().filter_map(|member| damaged(member.node)).filter(|(_, id)| !lost.contains(id)).collect()
 }
 
 /// The keys that all responding members lack, published ones first. Empty if a member doesn't tell, since it may have

@@ -33,10 +33,12 @@ impl Node {
         report.clock = Some(since_1970().as_secs());
         report.superseded_by = self.superseded_by();
         report.is_replaced = is_replaced.ok();
-        let (keys, conflict) = keys.ok().flatten().unzip();
+        let (keys, problems) = keys.ok().flatten().unzip();
+        let problems = problems.unwrap_or_default();
         report.keys = keys;
         report.undone_recoveries = Vec::from_iter(self.removal_fence().undone_recoveries());
-        report.key_conflict = conflict.flatten();
+        report.key_conflict = problems.conflict;
+        report.damaged_key = problems.damaged;
         let membership = self.memberships().borrow().membership.clone();
         let peer = |node| {
             PeerReport::new(node, membership.addresses.get(&node).map(String::as_str), self.connect_failure(node))

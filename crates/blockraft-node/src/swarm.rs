@@ -32,7 +32,7 @@ pub use blockraft_wire::client::{KeyReport, LackingKey};
 pub use config::{SHARED_PREFIX, Sharing, SwarmConfig};
 pub use fetch_orders::{FetchError, FetchRequest, FetchState};
 #[doc(hidden)]
-pub use key_mail::{KeyCaller, KeyRequest, KeyResponse};
+pub use key_mail::{KeyCaller, KeyProblems, KeyRequest, KeyResponse};
 pub use opener::SwarmOpener;
 pub use seam::{BlockSource, Fetched, Publishing, Resolved, Swarm, SwarmError, SwarmErrorKind};
 pub use status::{FetchCounts, SwarmKey, SwarmPeer, SwarmStatus};

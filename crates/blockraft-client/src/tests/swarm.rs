@@ -176,6 +176,21 @@ async fn a_new_member_gets_no_peer_key_and_no_key_that_was_removed_at_another_vo
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_export_passes_over_a_damaged_copy() {
+    for damaged in [1, 2] {
+        let (mut nodes, _) = key_holders(&[(1, "site", 7), (2, "site", 7)]);
+        let current = nodes.swarm.clone().unwrap();
+        nodes.swarm = Some(Arc::new(move |node: u64, operation: SwarmOperation| match operation {
+            SwarmOperation::ExportKey(_) if node == damaged => {
+                Some(SwarmAnswer::failed(SwarmFault::Failed, "the file is no key"))
+            }
+            operation => current(node, operation),
+        }));
+        assert_eq!(nodes.client().key_set().await.unwrap().export("site").await.unwrap(), private(7));
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_export_of_all_keys_names_the_members_that_are_down_or_refuse() {
     let (mut nodes, _) = key_holders(&[(1, "self", 1), (1, "site", 7), (2, "self", 2), (2, "site", 7)]);
     let current = nodes.swarm.clone().unwrap();

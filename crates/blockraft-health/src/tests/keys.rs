@@ -33,6 +33,20 @@ fn a_key_is_a_problem_only_if_no_member_can_have_it() {
 }
 
 #[test]
+fn a_damaged_copy_is_a_problem_until_it_is_repaired() {
+    let mut seen = with([HAS_ALL, lacks(true), HAS_ALL].map(Some));
+    report(&mut seen, 2).damaged_key = Some("k51".to_owned());
+    let verdict = Verdict::of(&seen);
+    assert_eq!((verdict.state, verdict.step()), (State::Degraded, Some(&NextStep::RepairKey)));
+    assert_eq!(verdict.summary(), "node 2 has a damaged or unreadable key file for the IPNS name k51");
+
+    for node in [1, 3] {
+        report(&mut seen, node).keys = Some(lacks(true));
+    }
+    assert_eq!(Verdict::of(&seen).summary(), "no responding member has the key of the IPNS name k51");
+}
+
+#[test]
 fn a_full_list_hides_no_lost_key() {
     let full = KeyReport::Lacks((0..KeyReport::LACKING_MAX).map(|id| LackingKey::new(id.to_string(), false)).collect());
     assert!(Verdict::of(&with([full.clone(), lacks(false), full.clone()].map(Some))).summary().ends_with("k51"));

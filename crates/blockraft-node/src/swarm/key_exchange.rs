@@ -10,7 +10,7 @@ use tokio::time::timeout;
 
 use crate::node::Node;
 use crate::runtime;
-use crate::swarm::key_mail::{KeyCaller, KeyRequest, KeyResponse, Message, RESPONSE_TIMEOUT, send};
+use crate::swarm::key_mail::{KeyCaller, KeyProblems, KeyRequest, KeyResponse, Message, RESPONSE_TIMEOUT, send};
 
 impl Node {
     /// The other members' requests for keys. Without a receiver, the response is [`KeyResponse::Unsupported`].
@@ -39,14 +39,14 @@ impl Node {
         timeout(RESPONSE_TIMEOUT, response).await.ok()?.ok()
     }
 
-    /// Sets what this node's health reports say about its keys. `conflict` is a name that several keys have.
+    /// Sets what this node's health reports say about its keys.
     #[doc(hidden)]
-    pub fn report_keys(&self, report: KeyReport, conflict: Option<String>) {
-        self.shared.swarm.key_mail.set_report(report, conflict);
+    pub fn report_keys(&self, report: KeyReport, problems: KeyProblems) {
+        self.shared.swarm.key_mail.set_report(report, problems);
     }
 
     /// The swarm's last report. Without a swarm, the node lacks every key that has a live record.
-    pub(crate) async fn key_report(&self) -> Option<(KeyReport, Option<String>)> {
+    pub(crate) async fn key_report(&self) -> Option<(KeyReport, KeyProblems)> {
         if self.shared.swarm.key_mail.running_server().is_some() {
             return self.shared.swarm.key_mail.report();
         }
@@ -70,7 +70,8 @@ impl Node {
             }
             after = page.next;
             if after.is_none() {
-                return Some((if lacking.is_empty() { KeyReport::NoSwarm } else { KeyReport::Lacks(lacking) }, None));
+                let report = if lacking.is_empty() { KeyReport::NoSwarm } else { KeyReport::Lacks(lacking) };
+                return Some((report, KeyProblems::default()));
             }
         }
     }

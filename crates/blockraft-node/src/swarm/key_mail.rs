@@ -23,8 +23,18 @@ pub(crate) struct KeyMail {
     server: Mutex<Option<mpsc::Sender<(KeyCaller, KeyRequest)>>>,
     /// The open requests of this node, by peer and number.
     waiting: Mutex<BTreeMap<(NodeId, u64), oneshot::Sender<KeyResponse>>>,
-    /// The swarm's last report, and a name that several keys have.
-    report: Mutex<Option<(KeyReport, Option<String>)>>,
+    /// The swarm's last report.
+    report: Mutex<Option<(KeyReport, KeyProblems)>>,
+}
+
+/// What is wrong with a member's keys, apart from missing ones.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default)]
+pub struct KeyProblems {
+    /// A name that several keys have.
+    pub conflict: Option<String>,
+    /// The IPNS name of a key whose file is damaged or unreadable.
+    pub damaged: Option<String>,
 }
 
 /// A request to another member. Keys are given by their peer ids, in binary form.
@@ -93,12 +103,12 @@ impl KeyMail {
     }
 
     /// `None` until a new swarm has read its key files.
-    pub(super) fn report(&self) -> Option<(KeyReport, Option<String>)> {
+    pub(super) fn report(&self) -> Option<(KeyReport, KeyProblems)> {
         self.report.lock().clone()
     }
 
-    pub(super) fn set_report(&self, report: KeyReport, conflict: Option<String>) {
-        *self.report.lock() = Some((report, conflict));
+    pub(super) fn set_report(&self, report: KeyReport, problems: KeyProblems) {
+        *self.report.lock() = Some((report, problems));
     }
 
     pub(super) fn running_server(&self) -> Option<mpsc::Sender<(KeyCaller, KeyRequest)>> {

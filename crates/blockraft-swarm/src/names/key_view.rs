@@ -71,6 +71,15 @@ impl KeyView {
         self.lacking().into_iter().find(|id| self.record(id) == Some(&KeyRecord::live(name)))
     }
 
+    /// The IPNS name of a [`lacking`](Self::lacking) key whose file is among `file_names`, but holds no usable key.
+    pub(crate) fn damaged(&self, file_names: &BTreeSet<String>) -> Option<String> {
+        let is_unusable = |name: &String| file_names.contains(name) && !self.files.contains_key(name);
+        let is_damaged = |id: &PeerId| {
+            self.record(id).is_some_and(|it| is_unusable(&it.name) || is_unusable(&second_name(&it.name, *id)))
+        };
+        self.lacking().into_iter().find(is_damaged).map(ipns_name)
+    }
+
     pub(crate) fn report(&self) -> KeyReport {
         let lacking = self.lacking().into_iter().take(KeyReport::LACKING_MAX);
         KeyReport::Lacks(lacking.map(|id| LackingKey::new(ipns_name(id), self.published.contains(&id))).collect())

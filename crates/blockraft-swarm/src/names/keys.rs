@@ -1,18 +1,20 @@
 //! The private keys of a node: one file each, in the form of `ipfs key export`. All calls wait for the disk.
 
 use core::sync::atomic::{AtomicBool, Ordering};
-use std::collections::BTreeMap;
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, Read};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Instant;
 
 use blockraft_node::swarm::SwarmError;
 use blockraft_node::swarm::SwarmErrorKind::{Absent, Failed, Invalid};
 use blockraft_platform::{durable_file, sync_directory};
 use libp2p::PeerId;
-use libp2p::identity::{Keypair, PublicKey};
+use libp2p::identity::{KeyType, Keypair, PublicKey};
 use parking_lot::Mutex;
 use tokio::task::spawn_blocking;
 
@@ -24,8 +26,9 @@ pub(crate) struct Keys {
     /// Held during a change. Caches the public keys by name, so that storing a key doesn't read all the others.
     turn: Mutex<BTreeMap<String, PublicKey>>,
     is_changed: AtomicBool,
-    /// The result of the last [`ids`](Self::ids), so that only changed files are read again.
-    ids: Mutex<BTreeMap<String, (FileStamp, PeerId)>>,
+    /// The result of the last [`ids`](Self::ids), with the time of each read, so that only changed files are read again
+    /// before [`REREAD_PERIOD`] has passed.
+    ids: Mutex<BTreeMap<String, (FileStamp, Instant, PeerId)>>,
 }
 
 /// The inode, length and change time of a file.
@@ -62,9 +65,15 @@ impl Keys {
     }
 
     pub(crate) fn get(&self, name: &str) -> Result<Keypair, SwarmError> {
+        self.load(name).map(|(key, _)| key)
+    }
+
+    /// A key, and the bytes of its file.
+    fn load(&self, name: &str) -> Result<(Keypair, Vec<u8>), SwarmError> {
         let damaged =
-            |_| Failed.because(format!("{} is no key: restore or remove the file", self.folder.join(name).display()));
-        Keypair::from_protobuf_encoding(&self.read(name)?).map_err(damaged)
+            || Failed.because(format!("{} is no key: restore or remove the file", self.folder.join(name).display()));
+        let bytes = self.read(name)?;
+        Ok((intact(&bytes).ok_or_else(damaged)?, bytes))
     }
 
     /// The keys by name. A damaged file is left out, and reported at any use by name.
@@ -79,12 +88,40 @@ impl Keys {
         let read = |name: String| {
             let file = fs::metadata(self.folder.join(&name)).ok()?;
             let stamp = (file.ino(), file.len(), file.ctime(), file.ctime_nsec());
-            let cached = known.get(&name).filter(|(then, _)| *then == stamp).map(|(_, id)| *id);
-            let id = cached.or_else(|| Some(self.get(&name).ok()?.public().to_peer_id()))?;
-            Some((name, (stamp, id)))
+            let cached = known.get(&name).filter(|(then, read, _)| *then == stamp && read.elapsed() < REREAD_PERIOD);
+            let load = || Some((stamp, Instant::now(), self.get(&name).ok()?.public().to_peer_id()));
+            let entry = cached.copied().or_else(load)?;
+            Some((name, entry))
         };
         *known = self.names()?.filter_map(read).take(FILES_MAX).collect();
-        Ok(known.iter().map(|(name, (_, id))| (name.clone(), *id)).collect())
+        Ok(known.iter().map(|(name, (.., id))| (name.clone(), *id)).collect())
+    }
+
+    /// The names of all files, whether or not they hold a key.
+    pub(crate) fn file_names(&self) -> Result<BTreeSet<String>, SwarmError> {
+        Ok(self.names()?.collect())
+    }
+
+    /// Replaces the file `name` with this key if the file is damaged, and returns whether it was.
+    ///
+    /// The damaged bytes may be the remains of another key, so they stay in a hidden file until this key is removed. A file
+    /// with wrong permissions isn't damaged.
+    pub(crate) fn repair(&self, name: &str, bytes: &[u8]) -> Result<bool, SwarmError> {
+        let path = self.path(not_own(name)?)?;
+        let (key, bytes) = decode(bytes)?;
+        let mut cache = self.turn.lock();
+        match read_file(&path) {
+            Ok(old) if intact(&old).is_none() => self.write(&self.remains(&key), &old)?,
+            Err(error) if error.raw_os_error() == Some(EIO) => {}
+            Ok(_) | Err(_) => return Ok(false),
+        }
+        cache.remove(name);
+        self.write(&path, &bytes).map(|()| true)
+    }
+
+    /// The file for the bytes that [`repair`](Self::repair) has replaced with this key.
+    fn remains(&self, key: &Keypair) -> PathBuf {
+        self.folder.join(format!(".damaged-{}", key.public().to_peer_id()))
     }
 
     /// Fails with the fault of a file that [`all`](Self::all) leaves out.
@@ -125,14 +162,26 @@ impl Keys {
         Ok(key)
     }
 
+    /// Fails for a damaged file, so that no backup or member takes it for a copy.
     pub(crate) fn export(&self, name: &str) -> Result<Vec<u8>, SwarmError> {
-        self.read(name)
+        let loaded = self.load(name);
+        if loaded.is_err() {
+            self.ids.lock().remove(name);
+        }
+        loaded.map(|(_, bytes)| bytes)
     }
 
     pub(crate) fn remove(&self, name: &str) -> Result<(), SwarmError> {
         let (path, mut cache) = (self.path(not_own(name)?)?, self.turn.lock());
         cache.remove(name);
         self.ids.lock().remove(name);
+        if let Ok(key) = self.get(name) {
+            let remains = self.remains(&key);
+            match fs::remove_file(&remains) {
+                Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(failed(&remains, &error)),
+                Ok(()) | Err(_) => {}
+            }
+        }
         fs::remove_file(&path).and_then(|()| sync_directory(&self.folder)).map_err(|error| failed(&path, &error))
     }
 
@@ -197,15 +246,15 @@ impl Keys {
     }
 
     fn read(&self, name: &str) -> Result<Vec<u8>, SwarmError> {
-        let (path, mut bytes) = (self.path(name)?, Vec::new());
+        let path = self.path(name)?;
         // The volumes of containers may open files to a group.
         if fs::metadata(&path).is_ok_and(|file| file.mode() & 0o007 != 0) {
             return Err(
                 Failed.because(format!("other users may read the key {0}: run `chmod 600 {0}`", path.display()))
             );
         }
-        match File::open(&path).and_then(|file| file.take(KEY_BYTES_MAX).read_to_end(&mut bytes)) {
-            Ok(_) => Ok(bytes),
+        match read_file(&path) {
+            Ok(bytes) => Ok(bytes),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 Err(Absent.because(format!("this node has no key named {name}: see `blockraft key list`")))
             }
@@ -216,6 +265,19 @@ impl Keys {
     fn path(&self, name: &str) -> Result<PathBuf, SwarmError> {
         check_key_name(name).map(|()| self.folder.join(name))
     }
+}
+
+fn read_file(path: &Path) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    File::open(path)?.take(KEY_BYTES_MAX).read_to_end(&mut bytes)?;
+    Ok(bytes)
+}
+
+/// The key in a file, unless the file is damaged.
+fn intact(bytes: &[u8]) -> Option<Keypair> {
+    // Parsing doesn't check all the private numbers of an RSA key.
+    let signs = |key: &Keypair| key.sign(b"check").is_ok_and(|signature| key.public().verify(b"check", &signature));
+    Keypair::from_protobuf_encoding(bytes).ok().filter(|key| key.key_type() != KeyType::RSA || signs(key))
 }
 
 /// Checks that a key can have this name.
@@ -262,6 +324,12 @@ const FILES_MAX: usize = 4 * KEYS_MAX;
 
 /// More than an RSA key of 8,192 bits has.
 const KEY_BYTES_MAX: u64 = 8 << 10;
+
+/// A failing disk changes a file's bytes, but not its [`FileStamp`].
+const REREAD_PERIOD: Duration = Duration::from_mins(10);
+
+/// The error number of an unreadable sector, on all Unix systems.
+const EIO: i32 = 5;
 
 #[cfg(test)]
 mod tests;

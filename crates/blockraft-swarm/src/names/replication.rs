@@ -6,7 +6,8 @@
 //!
 //! Every second, each member makes its files agree with the records. It deletes the files of deleted keys, renames
 //! misnamed files, adds a record for each file that has none, and fetches the keys that it lacks. So it doesn't matter
-//! how a key file came to be. A peer key (`self`) is replicated only once a name is published under it.
+//! how a key file came to be. A damaged file counts as missing, and the fetched key replaces it. A peer key (`self`)
+//! is replicated only once a name is published under it.
 //!
 //! A client's new key or rename gets its name through a [`KeyClaim`], so a name has one key. Several records have the
 //! same name only if release 0.6.0 or earlier stored them, or a key file was copied in. The verdict reports that.
@@ -21,8 +22,8 @@
 //!   key of that name.
 //! - The tombstone is read linearizably, under the lock that an import holds until its record is committed. A lagging
 //!   replica therefore can't delete a key that was imported again.
-//! - No file is overwritten. Where another key has the name, a key is stored under its [`second_name`]. It keeps that
-//!   name when the first becomes free, because requests name keys, and a late removal must not hit the other key.
+//! - No intact file is overwritten. Where another key has the name, a key is stored under its [`second_name`]. It keeps
+//!   that name when the first becomes free, because requests name keys, and a late removal must not hit the other key.
 //! - A new key is acknowledged once a majority of the voters has it on disk, so it survives the loss of a minority.
 //!   Voters without a swarm can't hold keys, and count as having it, or no key could be created.
 //!
@@ -40,14 +41,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use blockraft_node::swarm::SwarmErrorKind::{Absent, Failed, Invalid};
-use blockraft_node::swarm::{KeyCaller, KeyRequest, KeyResponse, PrivateKey, SwarmError};
+use blockraft_node::swarm::{KeyCaller, KeyProblems, KeyRequest, KeyResponse, PrivateKey, SwarmError};
 use blockraft_node::{Consistency, Node};
 use futures::future::{FutureExt, join};
 use futures::stream::{self, FuturesUnordered, StreamExt};
 use libp2p::PeerId;
 use tokio::sync::{Mutex, mpsc};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
-use tracing::info;
+use tracing::{info, warn};
 
 use crate::address::{ipns_name, parse_id};
 use crate::counters::Counters;
@@ -76,9 +77,16 @@ impl Replication {
     /// Stores a key, or a new one for `None`, on a majority of the voters at least.
     pub(crate) async fn add(&self, name: &str, bytes: Option<Vec<u8>>) -> Result<PeerId, SwarmError> {
         let lock = self.lock.lock().await;
-        let view = self.update_files(Consistency::Linearizable).await?;
+        let mut view = self.update_files(Consistency::Linearizable).await?;
         let (key, bytes) = decode(&bytes.map_or_else(generate_key, Ok)?)?;
         let id = key.public().to_peer_id();
+        if view.record(&id) == Some(&KeyRecord::live(name)) && view.lacking().contains(&id) {
+            let owned = name.to_owned();
+            let copy = bytes.clone();
+            if self.keys.with(move |keys| keys.repair(&owned, &copy)).await? {
+                view.files.insert(name.to_owned(), id);
+            }
+        }
         let is_live = view.record(&id).is_some_and(|record| !record.is_deleted);
         if view.files.get(not_own(name)?) != Some(&id) {
             self.check_free(&view, name, id).await?;
@@ -223,8 +231,17 @@ impl Replication {
         // A directory that can't be read holds no intact copy.
         let files = self.keys.with(Keys::ids).await.unwrap_or_default();
         if let Ok(view) = self.view_without_files(Consistency::Local).await.map(|view| KeyView { files, ..view }) {
-            self.node.report_keys(view.report(), view.conflict());
+            self.report_view(&view).await;
         }
+    }
+
+    /// The caller holds the lock.
+    async fn report_view(&self, view: &KeyView) {
+        let mut damaged = None;
+        if !view.lacking().is_empty() {
+            damaged = view.damaged(&self.keys.with(Keys::file_names).await.unwrap_or_default());
+        }
+        self.node.report_keys(view.report(), KeyProblems { conflict: view.conflict(), damaged });
     }
 
     /// Tells the other members to catch up. Returns whether a majority of the voters then has the key.
@@ -326,7 +343,7 @@ impl Replication {
     async fn sync(&self, consistency: Consistency) -> Result<(), SwarmError> {
         let lock = self.lock.lock().await;
         let view = self.update_files(consistency).await?;
-        self.node.report_keys(view.report(), view.conflict());
+        self.report_view(&view).await;
         drop(lock);
         let (recorded, fetched) = join(self.update_records(&view), self.fetch(&view)).await;
         recorded.and(fetched)
@@ -425,8 +442,12 @@ impl Replication {
             let files = keys.ids()?;
             if files.values().all(|held| *held != id) {
                 let name = if files.contains_key(&name) { second_name(&name, id) } else { name };
-                keys.add(&name, Some(bytes))?;
-                info!(key = name, name = ipns_name(id), "fetched_ipns_key");
+                if keys.repair(&name, &bytes)? {
+                    warn!(key = name, name = ipns_name(id), "repaired_ipns_key");
+                } else {
+                    keys.add(&name, Some(bytes))?;
+                    info!(key = name, name = ipns_name(id), "fetched_ipns_key");
+                }
             }
             Ok(())
         };

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};
 use std::io::Write;
-use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::sync::Arc;
 
 use blockraft_catalog::{Label, ReferenceChange, Target};
@@ -221,6 +221,48 @@ async fn the_claim_of_a_member_that_crashed_is_finished_by_the_others() {
     assert_eq!(second.swarm.remove_key("site").await.unwrap_err().kind, SwarmErrorKind::Absent);
     first.reopen().await;
     until(async || [&first, &second, &third].iter().all(|member| files(member) == named([("site", &key)]))).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn damaged_copies_are_repaired_from_the_intact_one_and_leave_nothing_after_a_removal() {
+    let members = trio().await;
+    let key = new_key();
+    members[0].swarm.add_key("site", Some(key.clone())).await.unwrap();
+    let is_everywhere = async || members.iter().all(|member| files(member) == named([("site", &key)]));
+    until(async || is_everywhere().await).await;
+    for member in &members[1..] {
+        fs::write(member.config.folder.join("keys/site"), &key[..20]).unwrap();
+    }
+    until(async || is_everywhere().await).await;
+
+    members[0].swarm.remove_key("site").await.unwrap();
+    let count = |member: &Member| fs::read_dir(member.config.folder.join("keys")).unwrap().count();
+    until(async || members.iter().all(|member| count(member) == 1)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_import_repairs_the_only_copy_and_a_damaged_file_is_never_exported() {
+    let member = Member::new(|_| {}).await;
+    let key = new_key();
+    let id = member.swarm.add_key("site", Some(key.clone())).await.unwrap().id;
+    fs::write(member.config.folder.join("keys/site"), &key[..20]).unwrap();
+    assert!(member.swarm.export_key("site").await.is_err());
+    assert!(member.swarm.add_key("site", Some(new_key())).await.is_err());
+    assert_eq!(member.swarm.add_key("site", Some(key.clone())).await.unwrap().id, id);
+    assert_eq!(files(&member), named([("site", &key)]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_verdict_reports_a_copy_that_its_member_cannot_repair() {
+    let members = trio().await;
+    let id = members[0].swarm.add_key("site", None).await.unwrap().id;
+    until(async || members.iter().all(|member| files(member).contains_key("site"))).await;
+    let path = members[1].config.folder.join("keys/site");
+    fs::set_permissions(&path, fs::Permissions::from_mode(0o644)).unwrap();
+    let finding = format!("damaged or unreadable key file for the IPNS name {id}");
+    until(async || summary(&members[0]).await.contains(&finding)).await;
+    fs::set_permissions(&path, fs::Permissions::from_mode(0o600)).unwrap();
+    until(async || !summary(&members[0]).await.contains(&id)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -42,6 +42,8 @@ pub struct MemberReport {
     pub undone_recoveries: Vec<NodeId>,
     /// A key name that several IPNS keys have, if any.
     pub key_conflict: Option<String>,
+    /// The IPNS name of a key whose file at this member is damaged or unreadable, if any.
+    pub damaged_key: Option<String>,
 }
 
 /// How a member tries to reach another member.
@@ -74,6 +76,7 @@ impl MemberReport {
             keys: None,
             undone_recoveries: Vec::new(),
             key_conflict: None,
+            damaged_key: None,
         }
     }
 
@@ -85,9 +88,10 @@ impl MemberReport {
 
     /// The extension with these keys; `None` if it is too long. Empty fields at the end are left out.
     fn extension(&self, keys: Option<&KeyReport>) -> Option<Vec<u8>> {
-        let bytes = match (keys, self.undone_recoveries.as_slice(), &self.key_conflict) {
-            (None, [], None) => Ok(Vec::new()),
-            (_, [], None) => postcard::to_vec(&keys),
+        let bytes = match (keys, self.undone_recoveries.as_slice(), &self.key_conflict, &self.damaged_key) {
+            (None, [], None, None) => Ok(Vec::new()),
+            (_, [], None, None) => postcard::to_vec(&keys),
+            (_, undone, conflict, None) => postcard::to_vec(&(keys, undone, conflict)),
             fields => postcard::to_vec(&fields),
         };
         bytes.ok().filter(|bytes| bytes.len() <= EXTENSION_BYTES_MAX)
@@ -131,7 +135,8 @@ impl From<WireReport> for MemberReport {
         let WireReport { status, health, bucket, audit, clock, superseded_by, is_replaced, peers, extension } = wire;
         let (keys, rest) = next_field(&extension);
         let (undone_recoveries, rest) = next_field(rest);
-        let (key_conflict, _later) = next_field(rest);
+        let (key_conflict, rest) = next_field(rest);
+        let (damaged_key, _later) = next_field(rest);
         Self {
             status,
             health,
@@ -144,6 +149,7 @@ impl From<WireReport> for MemberReport {
             keys,
             undone_recoveries,
             key_conflict,
+            damaged_key,
         }
     }
 }
@@ -232,6 +238,14 @@ mod tests {
         assert_eq!(extension, [1, 0, 1, 7, 1, 1, b'a']);
         assert_eq!(with_extension(&extension), report);
         check_parser(&[extension], |bytes| with_extension(bytes).key_conflict.is_some());
+    }
+
+    #[test]
+    fn a_damaged_key_has_golden_bytes() {
+        let report = MemberReport { damaged_key: Some("k".to_owned()), ..sample() };
+        let extension = WireReport::from(report.clone()).extension;
+        assert_eq!(extension, [0, 0, 0, 1, 1, b'k']);
+        assert_eq!(with_extension(&extension), report);
     }
 
     #[test]
