@@ -6,12 +6,16 @@ use std::collections::BTreeMap;
 use blockraft_types::{NodeId, Role};
 use blockraft_wire::client::{BucketMember, CatalogAlarm, GroupStatus, MemberKind, MemberReport, StoreHealth};
 
-use crate::observation::{ClockOffset, NoReport, Observations};
+use crate::observation::{ClockOffset, NoReport, Observations, replaced_by};
 use crate::problem::{Problem, ProblemKind};
 use crate::quorum::{follows, is_member, reaches};
 
 /// All problems except a missing quorum, in no particular order.
 pub(crate) fn problems(seen: &Observations, view: &GroupStatus) -> Vec<Problem> {
+    if seen.newest().and_then(replaced_by).is_some() {
+        // The observer sees only the abandoned history, whose view of the others is wrong.
+        return vec![Problem::of_cluster(ProblemKind::Replaced)];
+    }
     let mut found: Vec<Problem> = view.members.iter().flat_map(|member| member_problems(seen, member.node)).collect();
     // Only a leader certainly knows all new members.
     let others = seen.all_reports().filter(|report| !is_member(view, report.status.node));
@@ -63,6 +67,9 @@ pub(crate) fn address_of(seen: &Observations, node: NodeId) -> Option<String> {
 }
 
 fn reported_problems(seen: &Observations, view: &GroupStatus, report: &MemberReport) -> Vec<ProblemKind> {
+    if replaced_by(report).is_some() {
+        return vec![ProblemKind::NotFollowing(Some("it runs a second cluster, and refuses writes".to_owned()))];
+    }
     if report.superseded_by.is_some() {
         return vec![ProblemKind::Removed(report.superseded_by)];
     }

@@ -7,7 +7,7 @@ use blockraft_wire::client::{CatalogAlarm, GroupStatus};
 
 use crate::diagnosis::address_of;
 use crate::names::Names;
-use crate::observation::Observations;
+use crate::observation::{Observations, replaced_by};
 use crate::problem::{Problem, ProblemKind};
 use crate::quorum::{is_member, is_quorum, reaches, voters};
 
@@ -94,9 +94,23 @@ pub enum NextStep {
     RecoverWithout(Vec<NodeId>),
     /// Rename one of the IPNS keys that have the same name.
     RenameKey,
+    /// Wipe the nodes of a second cluster, and add them to the original one.
+    Rejoin {
+        /// The nodes that have fenced themselves.
+        nodes: Vec<NodeId>,
+        /// A member of the original cluster.
+        by: NodeId,
+    },
 }
 
 impl NextStep {
+    /// The step while nodes run a second cluster, and have fenced themselves.
+    pub(crate) fn after_split(seen: &Observations) -> Option<Self> {
+        let by = seen.replaced_by()?;
+        let fenced = seen.reports().filter(|report| replaced_by(report).is_some());
+        Some(Self::Rejoin { nodes: fenced.map(|report| report.status.node).collect(), by })
+    }
+
     /// The step while a member's forced recovery is undone, and its disk isn't replaced yet. It comes before all others,
     /// which could start that disk or prefer its history.
     pub(crate) fn after_undo(seen: &Observations, problems: &[Problem], has_quorum: bool) -> Option<Self> {
@@ -293,6 +307,15 @@ impl NextStep {
                  `blockraft members --help`",
                 label(node),
                 address.as_deref().unwrap_or("HOST:PORT")
+            ),
+            Self::Rejoin { nodes, by } => write!(
+                f,
+                "The original cluster continues with {}; a bootstrap on an empty volume, or a forced recovery that was \
+                 undone, has made a second one. Stop {}, and wipe the data. Then start again with the complete member \
+                 list, and run `blockraft members admit` in the original cluster; if it was created by `init`, see \
+                 `blockraft members --help`",
+                label(by),
+                listed(nodes)
             ),
             Self::RecoverWithout(nodes) => write!(
                 f,

@@ -95,7 +95,9 @@ impl Observations {
     pub fn newest(&self) -> Option<&MemberReport> {
         let successors = self.reports().filter_map(|report| self.group(report.superseded_by?));
         let successor = successors.max_by_key(|group| group.term);
-        let current = self.reports().filter(|it| successor.is_none_or(|view| is_member(view, it.status.node)));
+        let is_current =
+            |report: &MemberReport, view| is_member(view, report.status.node) && replaced_by(report).is_none();
+        let current = self.reports().filter(|it| successor.is_none_or(|view| is_current(it, view)));
         current.max_by_key(|report| report.group().map(|it| (it.leader.is_some(), it.term, it.commit_index)))
     }
 
@@ -166,8 +168,20 @@ impl Observations {
         self.report(node)?.superseded_by
     }
 
+    /// A node of another history, if a responding node has fenced itself because of it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn replaced_by(&self) -> Option<NodeId> {
+        self.reports().find_map(replaced_by)
+    }
+
     /// What the other nodes say about `node`.
     pub(crate) fn hearsay(&self, node: NodeId) -> impl Iterator<Item = &PeerReport> {
         self.reports().flat_map(|report| &report.peers).filter(move |peer| peer.node == node)
     }
+}
+
+/// The node of another history because of which this one has fenced itself. A removal is reported by a member instead.
+pub(crate) fn replaced_by(report: &MemberReport) -> Option<NodeId> {
+    report.superseded_by.filter(|by| report.group().is_some_and(|own| !is_member(own, *by)))
 }

@@ -5,7 +5,7 @@ use blockraft_wire::client::{Connection, GroupStatus, StoreHealth};
 
 use crate::diagnosis::store_problem;
 use crate::problem::ProblemKind;
-use crate::quorum::is_quorum;
+use crate::quorum::{is_member, is_quorum};
 
 /// What a node knows about its own readiness.
 ///
@@ -34,6 +34,9 @@ impl ReadyFacts {
     /// # Errors
     /// The reason why the node isn't ready. Anybody may ask for it, so it names no address and no bucket error.
     pub fn check(&self) -> Result<(), String> {
+        if self.superseded_by.is_some_and(|by| !is_member(&self.group, by)) {
+            return Err(ProblemKind::Replaced.to_string());
+        }
         if self.superseded_by.is_some() {
             return Err(format!("the node {}", ProblemKind::Removed(self.superseded_by)));
         }

@@ -80,7 +80,9 @@ impl Verdict {
             Some(_) if problems.is_empty() && keyless.is_empty() && key_conflict.is_none() => State::Healthy,
             Some(_) => State::Degraded,
         };
-        let step = NextStep::after_undo(seen, &problems, leader.is_some()).or_else(|| NextStep::of(&problems, view));
+        let step = NextStep::after_split(seen)
+            .or_else(|| NextStep::after_undo(seen, &problems, leader.is_some()))
+            .or_else(|| NextStep::of(&problems, view));
         let step = match step {
             // Names expire, while an adoption can wait.
             None | Some(NextStep::AdoptBucket) if !keyless.is_empty() => Some(NextStep::ImportKeys),

@@ -20,12 +20,14 @@ use blockraft_transport_quic::{ClientListener, KeyFingerprint, QuicConfig, QuicL
 use blockraft_types::{BootNonce, ChainDigest, LogIndex, Membership, NodeId};
 use rand::random;
 use tokio::runtime::{Handle, RuntimeFlavor};
+use tokio::sync::watch;
 use tracing::{info, warn};
 
 use crate::address::NO_PEERS;
 use crate::bucket::opener::DefaultOpener;
 use crate::data_dir::DataDir;
 use crate::error::{ErrorKind, OrKind, Removed, ServerError};
+use crate::history::second_cluster::ObservedPolicy;
 use crate::parts::custom::{CustomParts, TransportContext};
 use crate::parts::file_watch::FileWatch;
 use crate::parts::stores::{Room, Stores};
@@ -41,6 +43,8 @@ use crate::{lost_keys, whereabouts};
 pub(crate) struct Assembled {
     pub(crate) node: Node,
     pub(crate) policy: Arc<KnownMembers>,
+    /// The highest id among the peers that have connected.
+    pub(crate) highest_peer: watch::Receiver<NodeId>,
     /// The endpoint for native clients, and for members unless the transport is custom.
     pub(crate) quic: Arc<QuicTransport>,
     pub(crate) transport: Arc<dyn Transport>,
@@ -101,6 +105,7 @@ pub(crate) async fn assemble(
     let address =
         file.itself().context("the node is missing from its own member list").or_kind(ErrorKind::Storage)?.address;
     let policy = Arc::new(KnownMembers::new(membership));
+    let observed = Arc::new(ObservedPolicy::new(Arc::<KnownMembers>::clone(&policy)));
     let bound = QuicTransport::bind(QuicConfig {
         listen: listen_address(settings, address, is_rehearsal)?,
         credentials: directory.credentials.clone(),
@@ -110,7 +115,7 @@ pub(crate) async fn assemble(
         boot,
         reset_key: directory.reset_key.clone(),
         wire_versions: if is_rehearsal || custom.transport.is_some() { NO_PEERS } else { WIRE_VERSIONS },
-        policy: Arc::<KnownMembers>::clone(&policy),
+        policy: Arc::<ObservedPolicy>::clone(&observed),
         limits: QuicLimits::default(),
     });
     let (quic, clients) = bound.or_kind(ErrorKind::Network)?;
@@ -125,7 +130,7 @@ pub(crate) async fn assemble(
             let inner =
                 open(TransportContext { cluster, peer, address, credentials }).await.or_kind(ErrorKind::Network)?;
             info!("opened_custom_transport");
-            transport = Arc::new(Guarded::new(inner, Arc::<KnownMembers>::clone(&policy), WIRE_VERSIONS));
+            transport = Arc::new(Guarded::new(inner, Arc::<ObservedPolicy>::clone(&observed), WIRE_VERSIONS));
         }
         for (node, address) in peers {
             transport.set_peer(node, Some(address));
@@ -165,6 +170,7 @@ pub(crate) async fn assemble(
                 Assembled {
                     node,
                     policy,
+                    highest_peer: observed.highest_peer(),
                     quic,
                     transport,
                     blocks,

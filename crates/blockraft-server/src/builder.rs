@@ -387,6 +387,7 @@ impl ServerBuilder {
         supervisor.scan_catalog(beside.scrub.period);
         let is_lone = volume.is_none() && location::is_lone(&path);
         if let Some(volume) = volume {
+            supervisor.guard_against_second_cluster();
             supervisor.tasks.spawn("client records", replicate::run(node.clone(), volume.path().to_owned()));
             supervisor.tasks.spawn("client folder", volume.keep_client(node.clone(), path.clone(), file));
         }

@@ -19,6 +19,7 @@
 //!   rehearsal       marks a copy that only reads the bucket, has no swarm and connects to no member
 //!   custom-parts    the stores that an embedding program has replaced, each with a folder such as log.custom/
 //!   newcomer        the incarnation that a member drew on an empty volume, until the member votes
+//!   cluster-exists  only in the unfinished `node.new/`: unlisted members have dialled this one, so it never bootstraps
 //!   LOCK            held while a process serves the directory
 //!   log/ catalog/ blocks/
 //!   swarm/          private keys and remembered peers for the IPFS network; encrypted backups hold the keys
@@ -48,7 +49,7 @@
 //! | `scrub`, `catalog.damaged` | derived | A new pass or scan finds the damage again. |
 //! | `swarm/peers`, `swarm/announced`, `swarm/receipts` | derived | The node bootstraps, and announces everything again. |
 //! | `custom-parts`, `had-denylist` | derived | They record the configuration of earlier starts, to refuse a mistaken change. |
-//! | `LOCK`, `newcomer`, `*.new`, `node.toml.restoring`, `restoring-*`, `log.salvaging/`, `log.recovered/`, `log.damaged-N/`, `catalog/damaged/` | derived | They belong to a running process, or to a join, restore, recovery or rebuild that you can repeat. |
+//! | `LOCK`, `newcomer`, `cluster-exists`, `*.new`, `node.toml.restoring`, `restoring-*`, `log.salvaging/`, `log.recovered/`, `log.damaged-N/`, `catalog/damaged/` | derived | They belong to a running process, or to a join, restore, recovery or rebuild that you can repeat. |
 //! | `blockraft.toml`, `bucket.env`, `addresses.toml` | configuration | Keep settings outside the volume. Addresses stay here only until the log has them. |
 //! | `node.toml`, `node.pem`, `node.key`, `ca.pem`, `reset.key`, the term and vote in `log/` | identity | Replace the member. |
 //! | `swarm/keys/self` | identity | The replacement has a new peer ID, unless you restore the key. Once a name is published with this key, the other members have a copy. |

@@ -5,7 +5,8 @@
 //! the old identity.
 //!
 //! The first configuration comes from the member whose name sorts first, once all listed members are empty at the same
-//! time. Any later configuration comes from the log, after an operator has admitted the member.
+//! time, and none has [evidence](vetoes) that the cluster exists. Any later configuration comes from the log, after an
+//! operator has admitted the member.
 
 pub(crate) mod admission;
 pub(crate) mod decision;
@@ -15,5 +16,6 @@ pub(crate) mod names;
 pub(crate) mod newcomer;
 pub(crate) mod plan;
 pub(crate) mod secret;
+pub(crate) mod vetoes;
 pub(crate) mod volume;
 pub(crate) mod waiting;

@@ -3,10 +3,13 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use anyhow::Context;
+use blockraft_node::Node;
 use blockraft_peers::{RemovalFence, fence_file, undone_file};
 use blockraft_types::NodeId;
+use tokio::task::spawn_blocking;
 
 use crate::data_dir::DataDir;
 use crate::durable_file;
@@ -35,6 +38,14 @@ impl StoredFence {
         let path = self.path.with_file_name(undone_file::NAME);
         fence.restore_undone(self.undone.clone(), move |bytes| durable_file::replace(&path, bytes));
     }
+}
+
+/// Fences a running node because of `by`, which needn't be a voter, and stores the fence.
+pub(crate) async fn raise(node: &Node, by: NodeId) {
+    let fence = Arc::clone(node.removal_fence());
+    // A restored fence is up whoever reported it. The writer from the start stays in place, and any report calls it.
+    fence.restore(Some(by), |_| Ok(()));
+    let _repeated_by_the_node = spawn_blocking(move || fence.report(by)).await;
 }
 
 /// Records the recovery behind the fence as undone, and deletes the fence, even a damaged one. Returns whether it existed.

@@ -24,6 +24,7 @@ use crate::assembly::{Assembled, refused_as_copy};
 use crate::data_dir::DataDir;
 use crate::error::{CatalogDamage, ErrorKind, Removed, ServerError};
 use crate::formation::{inquiry, newcomer};
+use crate::history::second_cluster;
 use crate::rebuild::watch::{demand_rebuild, follow, rebuild_is_due, scan};
 use crate::side_threads::SideThreads;
 use crate::swarm::RunningSwarm;
@@ -89,6 +90,16 @@ impl Supervisor {
             swarm: None,
             directory,
             pending_addresses,
+        }
+    }
+
+    /// Watches for members of an earlier cluster with the same secret, if this node took part in the bootstrap.
+    pub(crate) fn guard_against_second_cluster(&mut self) {
+        let Assembled { node, highest_peer, .. } = &self.assembled;
+        let file = &self.directory.identity;
+        if file.joined.is_none() {
+            let guard = second_cluster::guard(node.clone(), file.genesis(), highest_peer.clone());
+            self.tasks.spawn_finite("second cluster", guard);
         }
     }
 

@@ -286,3 +286,21 @@ fn an_undone_recovery_is_never_started_or_preferred() {
     };
     assert_eq!(step(replaced), Some(StopRemoved { nodes: nodes([1]), by: None }));
 }
+
+#[test]
+fn a_node_that_has_fenced_itself_is_told_to_rejoin_the_original_cluster() {
+    let split = |it: &mut Observations| {
+        recover(it, false);
+        report(it, 1).superseded_by = Some(NodeId(2));
+    };
+    let rejoin = NextStep::Rejoin { nodes: nodes([1]), by: NodeId(2) };
+    let alone = verdict(&[Voter; 3], |it| {
+        split(it);
+        it.members.truncate(1);
+    });
+    assert_eq!((alone.state, alone.step()), (NoQuorum, Some(&rejoin)));
+    assert_eq!(alone.summary(), "this cluster was replaced, and accepts no writes");
+    let all = verdict(&[Voter; 3], split);
+    assert_eq!((all.state, all.step()), (Degraded, Some(&rejoin)));
+    assert!(all.summary().contains("it runs a second cluster"), "{all}");
+}

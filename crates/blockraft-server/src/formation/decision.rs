@@ -31,12 +31,14 @@ pub(crate) struct Decider<'a> {
     plan: &'a ClusterPlan,
     incarnation: Incarnation,
     founding: Founding<String>,
+    /// Why this member takes part in no bootstrap.
+    pub(crate) veto: Option<String>,
 }
 
 impl<'a> Decider<'a> {
     pub(crate) fn new(plan: &'a ClusterPlan, incarnation: Incarnation) -> Self {
         let founding = Founding::new(plan.name.clone(), incarnation, plan.members.keys().cloned().collect());
-        Self { plan, incarnation, founding }
+        Self { plan, incarnation, founding, veto: None }
     }
 
     /// Takes a round, which must have begun after the end of the previous round.
@@ -55,7 +57,7 @@ impl<'a> Decider<'a> {
                 let newest = round.keys().filter_map(running).max_by_key(|running| running.index);
                 Step::AwaitAdmission(newest.expect("a member runs").clone())
             }
-            Verdict::Found(founders) if self.has_usual_size() => {
+            Verdict::Found(founders) if self.has_usual_size() && self.veto.is_none() => {
                 let addresses: Whereabouts = (1..).map(NodeId).zip(self.plan.members.values().cloned()).collect();
                 let genesis = addresses.iter().zip(founders.into_values()).map(|((node, address), incarnation)| {
                     MemberEntry { node: *node, incarnation, address: listening_for(address) }
@@ -108,7 +110,7 @@ impl<'a> Decider<'a> {
 
     fn incarnation_of(&self, name: &str, round: &Round) -> Result<Incarnation, String> {
         match round.get(name) {
-            _ if name == self.plan.name => Ok(self.incarnation),
+            _ if name == self.plan.name => self.veto.clone().map_or(Ok(self.incarnation), Err),
             Some(Ok(Answer::Empty(empty))) if empty.name != name => {
                 Err(format!("{} answers at that address", empty.name))
             }
@@ -117,7 +119,7 @@ impl<'a> Decider<'a> {
                     empty.listed.iter().map(|(name, address)| format!("{name}={address}")).collect();
                 Err(format!("has another list of members ({})", listed.join(",")))
             }
-            Some(Ok(Answer::Empty(empty))) => Ok(empty.incarnation),
+            Some(Ok(Answer::Empty(empty))) => empty.veto.clone().map_or(Ok(empty.incarnation), Err),
             Some(Err(trouble)) => Err(trouble.clone()),
             Some(Ok(Answer::Running(_))) | None => Err("is not known to be empty".to_owned()),
         }

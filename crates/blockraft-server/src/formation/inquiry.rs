@@ -35,6 +35,9 @@ pub(crate) struct Empty {
     pub(crate) incarnation: Incarnation,
     /// The addresses in the member's plan, by name.
     pub(crate) listed: BTreeMap<String, String>,
+    /// Why the member takes part in no bootstrap.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) veto: Option<String>,
 }
 
 /// A member with a data directory, and its configuration in force.

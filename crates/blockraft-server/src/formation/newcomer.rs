@@ -28,7 +28,7 @@ use crate::{durable_file, whereabouts};
 /// The unfinished data directory of a volume, locked until the value is dropped.
 #[derive(Debug)]
 pub(crate) struct Unfinished {
-    path: PathBuf,
+    pub(crate) path: PathBuf,
     pub(crate) incarnation: Incarnation,
     _lock: File,
 }

@@ -26,6 +26,7 @@ use crate::formation::decision::{Decider, Round, Step};
 use crate::formation::inquiry::{self, Answer, Empty, QUESTION, Running};
 use crate::formation::newcomer::Unfinished;
 use crate::formation::plan::ClusterPlan;
+use crate::formation::vetoes;
 use crate::formation::volume::Volume;
 use crate::init::draw_reset_key;
 use crate::settings::Settings;
@@ -40,16 +41,28 @@ pub(crate) async fn until_formatted(
     let (volume, opened) = (Volume::at(dir), dir.to_owned());
     let unfinished = blocking(move || Unfinished::open(&opened).or_kind(ErrorKind::Storage)).await?;
     let incarnation = unfinished.incarnation;
-    let (endpoint, questions) = listen(plan, incarnation, settings).or_kind(ErrorKind::Network)?;
-    info!(name = plan.name, address = %endpoint.local_address(), "started_on_empty_volume");
-    let own = Answer::Empty(Empty { name: plan.name.clone(), incarnation, listed: plan.listed() });
-    let decided = tokio::select! {
-        decided = ask_until_decided(&volume, plan, incarnation) => decided,
-        failed = endpoint.failed() => Err(ErrorKind::Network.because(failed)),
-        () = answer(questions, &own) => Err(ErrorKind::Network.because(anyhow!("the socket was closed"))),
+    let (file, addresses) = loop {
+        let (path, own_plan) = (unfinished.path.clone(), plan.clone());
+        let veto = blocking(move || vetoes::find(&path, &own_plan).or_kind(ErrorKind::Storage)).await?;
+        let mut decider = Decider::new(plan, incarnation);
+        decider.veto.clone_from(&veto);
+        let own = Answer::Empty(Empty { name: plan.name.clone(), incarnation, listed: plan.listed(), veto });
+        let (endpoint, questions) = listen(plan, NodeId(0), incarnation, settings).or_kind(ErrorKind::Network)?;
+        info!(name = plan.name, address = %endpoint.local_address(), "started_on_empty_volume");
+        let deciding = ask_until_decided(&volume, plan, decider);
+        let Decided { file, addresses, is_bootstrap } = answer_during(&endpoint, questions, &own, deciding).await??;
+        if !is_bootstrap {
+            break (file, addresses);
+        }
+        let (endpoint, questions) = listen(plan, file.node, incarnation, settings).or_kind(ErrorKind::Network)?;
+        info!(name = plan.name, "listening_for_existing_cluster");
+        if !answer_during(&endpoint, questions, &own, vetoes::is_dialled(&endpoint)).await? {
+            break (file, addresses);
+        }
+        let path = unfinished.path.clone();
+        blocking(move || vetoes::record_dial(&path).or_kind(ErrorKind::Storage)).await?;
     };
-    endpoint.close().await;
-    let ((file, addresses), secret) = (decided?, plan.secret.clone());
+    let secret = plan.secret.clone();
     info!(name = plan.name, node = file.node.0, "got_identity");
     let format = move || {
         volume.forget_plan()?;
@@ -59,13 +72,22 @@ pub(crate) async fn until_formatted(
     blocking(move || format().or_kind(ErrorKind::Storage)).await
 }
 
-/// Listens on the member's address under the id 0, which no member has.
+/// The identity that an empty member has got.
+struct Decided {
+    file: NodeFile,
+    addresses: Whereabouts,
+    /// Whether this member has made the first configuration itself.
+    is_bootstrap: bool,
+}
+
+/// Listens on the member's address, without peers. A waiting member has the id 0, which no member has.
 fn listen(
     plan: &ClusterPlan,
+    node: NodeId,
     incarnation: Incarnation,
     settings: &Settings,
 ) -> Result<(QuicTransport, ClientListener), anyhow::Error> {
-    let (cluster, node) = (plan.secret.cluster(), NodeId(0));
+    let cluster = plan.secret.cluster();
     Ok(QuicTransport::bind(QuicConfig {
         listen: settings.listen_for(listening_for(&plan.address)),
         credentials: plan.secret.authority.issue(&Subject::Node { cluster, node, incarnation })?,
@@ -80,6 +102,22 @@ fn listen(
     })?)
 }
 
+/// Answers questions until `work` is done, and then closes the endpoint.
+async fn answer_during<T>(
+    endpoint: &QuicTransport,
+    questions: ClientListener,
+    own: &Answer,
+    work: impl Future<Output = T>,
+) -> Result<T, ServerError> {
+    let done = tokio::select! {
+        done = work => Ok(done),
+        failed = endpoint.failed() => Err(ErrorKind::Network.because(failed)),
+        () = answer(questions, own) => Err(ErrorKind::Network.because(anyhow!("the socket was closed"))),
+    };
+    endpoint.close().await;
+    done
+}
+
 async fn answer(questions: ClientListener, own: &Answer) {
     while let Some(ClientRequest { header, responder, .. }) = questions.accept().await {
         match own.encode().filter(|_| header == QUESTION) {
@@ -92,10 +130,9 @@ async fn answer(questions: ClientListener, own: &Answer) {
 async fn ask_until_decided(
     volume: &Volume,
     plan: &ClusterPlan,
-    incarnation: Incarnation,
-) -> Result<(NodeFile, Whereabouts), ServerError> {
+    mut decider: Decider<'_>,
+) -> Result<Decided, ServerError> {
     let credentials = plan.secret.admin().or_kind(ErrorKind::Failed)?;
-    let mut decider = Decider::new(plan, incarnation);
     let mut told: Option<(Step, Instant)> = None;
     let began = Instant::now();
     loop {
@@ -106,7 +143,10 @@ async fn ask_until_decided(
             told = Some((step.clone(), Instant::now()));
         }
         match step {
-            Step::Format(file, addresses) => return Ok((file, addresses)),
+            Step::Format(file, addresses) => {
+                let is_bootstrap = !round.values().any(|answer| matches!(answer, Ok(Answer::Running(_))));
+                return Ok(Decided { file, addresses, is_bootstrap });
+            }
             _ if is_told => {}
             Step::AwaitMembers(obstacles) if obstacles.is_empty() => {
                 info!(first = plan.members.keys().next(), "waiting_for_first_member_to_form_the_cluster");

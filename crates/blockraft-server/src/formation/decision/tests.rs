@@ -33,7 +33,12 @@ impl<'a> Member<'a> {
     fn answer(&self) -> Answer {
         let Decider { plan, incarnation, .. } = self.decider;
         let Some(file) = &self.formatted else {
-            return Answer::Empty(Empty { name: plan.name.clone(), incarnation, listed: plan.listed() });
+            return Answer::Empty(Empty {
+                name: plan.name.clone(),
+                incarnation,
+                listed: plan.listed(),
+                veto: self.decider.veto.clone(),
+            });
         };
         let (genesis, members) = (file.members.clone(), Vec::new());
         Answer::Running(Running {
@@ -101,6 +106,20 @@ fn members_that_disagree_form_nothing_and_say_why() {
         let mut first = Member::empty(&a, 0).decider;
         let steps = [first.decide(&round), first.decide(&round)];
         assert!(matches!(&steps[1], Step::AwaitMembers(why) if why.contains(said)), "{steps:?}");
+    }
+}
+
+#[test]
+fn the_veto_of_any_member_prevents_a_bootstrap() {
+    let plans = plans();
+    for place in 0..3 {
+        let mut members = [0, 1, 2].map(|volume| Member::empty(&plans[usize::from(volume)], volume));
+        members[place].decider.veto = Some("the cluster exists".to_owned());
+        let round = [1, 2].map(|other| (plans[other].name.clone(), Ok(members[other].answer()))).into();
+        let expected = Step::AwaitMembers(format!("{}: the cluster exists", plans[place].name));
+        for _ in 0..3 {
+            assert_eq!(members[0].decider.decide(&round), expected);
+        }
     }
 }
 

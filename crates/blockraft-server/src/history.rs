@@ -1,0 +1,11 @@
+//! Fences a running node that meets members of the history that it has left.
+//!
+//! Two clusters can have the same id, and neither counts the other's nodes as members. The one that the operator didn't
+//! intend must stop acknowledging writes:
+//!
+//! - [`second_cluster`]: it was bootstrapped on empty volumes while members of the first one were out of reach.
+//!
+//! It uses the stored fence of a removed node. Its reporter is then no member of the node's own configuration, which is
+//! how `status` tells the cases apart.
+
+pub(crate) mod second_cluster;

@@ -1,0 +1,82 @@
+//! Fences a bootstrapped node when a member of an earlier cluster with the same secret dials it.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use blockraft_node::{Consistency, InForce, Node};
+use blockraft_transport::{IdentityPolicy, IdentityRefusal, Peer};
+use blockraft_types::{Incarnation, Membership, NodeId};
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
+use tracing::error;
+
+use crate::stored_fence;
+
+/// A policy that leaves all decisions to another one, and records the highest id among the peers.
+#[derive(Debug)]
+pub(crate) struct ObservedPolicy {
+    inner: Arc<dyn IdentityPolicy>,
+    highest_peer: watch::Sender<NodeId>,
+}
+
+impl ObservedPolicy {
+    pub(crate) fn new(inner: Arc<dyn IdentityPolicy>) -> Self {
+        Self { inner, highest_peer: watch::Sender::new(NodeId(0)) }
+    }
+
+    pub(crate) fn highest_peer(&self) -> watch::Receiver<NodeId> {
+        self.highest_peer.subscribe()
+    }
+}
+
+impl IdentityPolicy for ObservedPolicy {
+    fn admit(&self, peer: Peer) -> Result<(), IdentityRefusal> {
+        self.highest_peer.send_modify(|highest| *highest = peer.node.max(*highest));
+        self.inner.admit(peer)
+    }
+
+    fn admit_beside(&self, newcomer: Peer, running: Peer) -> Result<(), IdentityRefusal> {
+        self.inner.admit_beside(newcomer, running)
+    }
+
+    fn refused_by(&self, node: NodeId, reason: IdentityRefusal) {
+        self.inner.refused_by(node, reason);
+    }
+
+    fn heeds_removal_by(&self, node: NodeId, incarnation: Incarnation) -> bool {
+        self.inner.heeds_removal_by(node, incarnation)
+    }
+}
+
+/// Fences `node` once a peer has an id that this cluster has never assigned. Returns when the members change.
+///
+/// A node gets its id from a committed configuration, so such a peer belongs to another history. While this cluster still
+/// has its `first` members, the other history is the longer one. After a forced recovery it might be an abandoned one.
+pub(crate) async fn guard(node: Node, first: Membership, mut highest_peer: watch::Receiver<NodeId>) {
+    let has_changed = |in_force: &InForce| !in_force.membership.members().eq(first.members());
+    let mut memberships = node.memberships();
+    let unknown_peer = async {
+        let peer = highest_peer.wait_for(|peer| *peer >= first.next_id()).await.map(|peer| *peer).ok()?;
+        // This node may only be behind.
+        while node.count(Consistency::Linearizable).await.is_err() {
+            sleep(RETRY_INTERVAL).await;
+        }
+        Some(peer)
+    };
+    let peer = tokio::select! {
+        biased;
+        () = async { drop(memberships.wait_for(&has_changed).await) } => None,
+        peer = unknown_peer => peer,
+    };
+    let Some(peer) = peer else { return };
+    let is_unchanged = timeout(PUBLICATION_TIMEOUT, memberships.wait_for(&has_changed)).await.is_err();
+    if is_unchanged && node.superseded_by().is_none() {
+        stored_fence::raise(&node, peer).await;
+        error!(peer = peer.0, "fenced_as_second_cluster");
+    }
+}
+
+const RETRY_INTERVAL: Duration = Duration::from_millis(500);
+
+/// How long a configuration that a read has waited for may take to reach the node's watchers.
+const PUBLICATION_TIMEOUT: Duration = Duration::from_millis(250);
