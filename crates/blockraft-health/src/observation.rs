@@ -129,15 +129,20 @@ impl Observations {
         copy
     }
 
-    /// Whether the report comes from the cluster of a forced recovery that a member has undone. Such a cluster has the
-    /// recovered node and a later term, but not that member.
+    /// Whether the report comes from the cluster of a forced recovery that a member has undone.
     pub(crate) fn is_undone(&self, report: &MemberReport) -> bool {
-        let Some(group) = report.group() else { return false };
-        self.all_reports().any(|other| {
-            !is_member(group, other.status.node)
-                && other.group().is_some_and(|own| own.term < group.term)
-                && other.undone_recoveries.iter().any(|node| is_member(group, *node))
-        })
+        self.all_reports().any(|other| Self::has_undone(other, report))
+    }
+
+    /// Whether `member` has undone the forced recovery behind the cluster of `recovered`. Such a cluster has the
+    /// recovered node and a later term, but not that member.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_undone(member: &MemberReport, recovered: &MemberReport) -> bool {
+        let Some(group) = recovered.group() else { return false };
+        !is_member(group, member.status.node)
+            && member.group().is_some_and(|own| own.term < group.term)
+            && member.undone_recoveries.iter().any(|node| is_member(group, *node))
     }
 
     pub(crate) fn reports(&self) -> impl Iterator<Item = &MemberReport> + Clone {

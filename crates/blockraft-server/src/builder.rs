@@ -34,6 +34,7 @@ use crate::formation::name_records;
 use crate::formation::plan::ClusterPlan;
 use crate::formation::volume::Volume;
 use crate::formation::waiting;
+use crate::history::undone_recovery::{Files, RecoveryGuard};
 use crate::http_server::KUBO_ADDRESSES;
 use crate::location::{self, LONE_ADDRESS};
 use crate::parts::custom::{CustomParts, PartError, Rebuild, StoreContext, TransportContext, opener};
@@ -383,7 +384,13 @@ impl ServerBuilder {
         let file = directory.identity.clone();
         let (cluster, id) = (file.cluster, file.node);
         let renew_from = beside.renew_from.clone().or_else(|| volume.as_ref().map(|volume| volume.path().to_owned()));
+        let files = Files { data_dir: path.clone(), identity: file.clone(), authority: renew_from.clone() };
+        let recovery_guard = (!assembled.is_rehearsal).then(|| RecoveryGuard { node: node.clone(), files });
         let mut supervisor = Supervisor::new(directory, assembled, renew_from, started);
+        if let Some(guard) = recovery_guard {
+            Box::pin(guard.check_at_start()).await;
+            supervisor.tasks.spawn("undone recovery", guard.run());
+        }
         supervisor.scan_catalog(beside.scrub.period);
         let is_lone = volume.is_none() && location::is_lone(&path);
         if let Some(volume) = volume {

@@ -16,6 +16,7 @@
 //!   rolled-back     why the directory isn't served any more, if others know more of its past than it holds
 //!   fenced          the voter that reported this node as removed; the node acknowledges nothing while the file exists
 //!   undone-recoveries  the voters whose fences the operator has lifted, and whose reports are ignored
+//!   former-members.toml  the addresses of the members that a forced recovery of this node has removed
 //!   rehearsal       marks a copy that only reads the bucket, has no swarm and connects to no member
 //!   custom-parts    the stores that an embedding program has replaced, each with a folder such as log.custom/
 //!   newcomer        the incarnation that a member drew on an empty volume, until the member votes
@@ -46,6 +47,7 @@
 //! | `witness` | derived | Peers send their high-water marks again. Until then, only other members detect a rollback. |
 //! | `fenced`, `rolled-back` | derived | The member that reported the removal or rollback reports it again. The files cover the time while it is down, and an empty disk can't vote. |
 //! | `undone-recoveries` | derived | The recovered node can fence this one again, and the operator lifts the fence again. |
+//! | `former-members.toml` | derived | The node looks for an undone recovery at the first and the listed addresses. |
 //! | `scrub`, `catalog.damaged` | derived | A new pass or scan finds the damage again. |
 //! | `swarm/peers`, `swarm/announced`, `swarm/receipts` | derived | The node bootstraps, and announces everything again. |
 //! | `custom-parts`, `had-denylist` | derived | They record the configuration of earlier starts, to refuse a mistaken change. |

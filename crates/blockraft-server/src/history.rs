@@ -4,8 +4,11 @@
 //! intend must stop acknowledging writes:
 //!
 //! - [`second_cluster`]: it was bootstrapped on empty volumes while members of the first one were out of reach.
+//! - [`undone_recovery`]: it comes from a forced recovery that the operator has undone.
 //!
-//! It uses the stored fence of a removed node. Its reporter is then no member of the node's own configuration, which is
+//! Both use the stored fence of a removed node. Its reporter is then no member of the node's own configuration, which is
 //! how `status` tells the cases apart.
 
+pub(crate) mod former_members;
 pub(crate) mod second_cluster;
+pub(crate) mod undone_recovery;

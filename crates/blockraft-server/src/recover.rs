@@ -29,6 +29,7 @@ use crate::bucket::opener::DefaultOpener;
 use crate::data_dir::{DataDir, ROLLBACK_VERDICT};
 use crate::file_access::is_present;
 use crate::formation::volume::Volume;
+use crate::history::former_members;
 use crate::rebuild::kept;
 use crate::stored_fence::{self, StoredFence};
 use crate::{durable_file, expiry_pause, location, rehearsal, rollback_verdict};
@@ -215,6 +216,7 @@ pub async fn recover(path: &Path, lost: &BTreeSet<NodeId>) -> Result<Recovered, 
     let blocks = SegmentStore::open_existing(directory.blocks(), SegmentOptions::default())
         .context("opening the block store")?;
     let plan = stopped.recover(log, &blocks, lost).await?;
+    former_members::record(&directory, before.membership()).context("recording the removed members' addresses")?;
     expiry_pause::after_recovery(&stopped, log).context("pausing pin expiry")?;
     blocks.close().await.context("closing the block store")?;
     opened.take_place(&directory)?;
@@ -263,7 +265,7 @@ pub fn fenced_by(path: &Path) -> Result<Option<NodeId>, anyhow::Error> {
 /// [fenced](blockraft_node::Node::superseded_by) it. Returns whether the node was fenced.
 ///
 /// Stop the recovered node first, and wipe its disk. **The writes that it has acknowledged are lost.** It can't fence this
-/// node again, so if it runs, there are two clusters.
+/// node again. If it runs, it fences itself once it has asked this node, for which it needs the CA or client credentials.
 ///
 /// # Errors
 ///

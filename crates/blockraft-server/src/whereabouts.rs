@@ -49,7 +49,11 @@ pub fn tell(path: &Path, moved: &Whereabouts) -> Result<(), DataDirError> {
 
 /// Reads the addresses in the data directory at `path` that the cluster didn't know.
 pub(crate) fn read(path: &Path) -> Result<Whereabouts, DataDirError> {
-    let path = path.join(FILE);
+    read_file(path.join(FILE))
+}
+
+/// Reads a file in the format of `addresses.toml`. A missing file is empty.
+pub(crate) fn read_file(path: PathBuf) -> Result<Whereabouts, DataDirError> {
     let text = match fs::read_to_string(&path) {
         Ok(text) => text,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Whereabouts::new()),
@@ -84,7 +88,11 @@ pub(crate) fn of_members_with(pending: Whereabouts, file: &NodeFile, membership:
 }
 
 pub(crate) fn write(path: &Path, told: &Whereabouts) -> Result<(), DataDirError> {
-    let path = path.join(FILE);
+    write_file(path.join(FILE), told)
+}
+
+/// Replaces a file in the format of `addresses.toml`, or deletes it if there are no addresses.
+pub(crate) fn write_file(path: PathBuf, told: &Whereabouts) -> Result<(), DataDirError> {
     let member = |(node, address): (&NodeId, &PeerAddress)| MemberToml { node: *node, address: address.to_string() };
     let file = AddressesToml { member: told.iter().map(member).collect() };
     let written = match toml::to_string(&file) {

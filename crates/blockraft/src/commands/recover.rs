@@ -344,8 +344,9 @@ Consequences:
 - Restart running clients, which may be waiting for lost log entries.
 
 To undo a mistaken recovery, and lose the writes made since:
-  1. Stop the recovered node, and wipe its disk. It cannot fence the others
-     again, so on that disk it would run as a second cluster.
+  1. Stop the recovered node, and wipe its disk. On that disk, it fences itself
+     once it reaches the others. With `init`, that needs the `client` directory
+     beside its data directory, or the setting renew_from.
   2. Stop each of the other nodes, lift its fence, and start it again:
        blockraft recover --data node-2 --lift-fence
   3. Replace the recovered node (see `blockraft members --help`).

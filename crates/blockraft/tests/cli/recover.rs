@@ -295,6 +295,9 @@ fn a_recovered_node_fences_the_old_majority_only_from_its_configured_address() {
         trio.line_with(node, "refused_by_peer_as_removed");
     }
     trio.wait_until("the advice for the running node", advises_wiping);
+    trio.line_with(1, "fenced_as_undone_recovery");
+    assert!(trio.folder().join("blockraft-data/node-1/fenced").exists());
+    assert_eq!(trio.http(1).request("GET /ready", None).status, 503);
     let put = trio.run_with(&["put", "--node", "2", "--timeout", "60"], b"after the reboot");
     assert_eq!(put.code, 0, "{}", put.stderr);
     assert!([2, 3].iter().all(|node| !trio.traces(*node).contains("fenced_as_removed")));

@@ -1,0 +1,145 @@
+//! Fences the nodes of a forced recovery once the operator has undone it at the removed members.
+//!
+//! A recovered node refuses the removed members as peers, so it asks for their reports as a native client. That changes
+//! nothing there. Members that were added after the recovery learn the result from the recovered node's report.
+
+use core::time::Duration;
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+use blockraft_client::ClientConfig;
+use blockraft_driver::forced_recovery::TERMS_AHEAD;
+use blockraft_health::Observations;
+use blockraft_node::Node;
+use blockraft_transport::PeerAddress;
+use blockraft_transport_quic::{ClientConnection, Credentials};
+use blockraft_types::NodeId;
+use blockraft_wire::client::{Inspection, InspectionAnswer, MemberReport};
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+use tokio::task::spawn_blocking;
+use tokio::time::{Instant, sleep, timeout};
+use tracing::error;
+
+use crate::certificates::{ADMIN_FOLDER, AuthorityFolder};
+use crate::data_dir::NodeFile;
+use crate::formation::secret::ClusterSecret;
+use crate::formation::volume::Volume;
+use crate::history::former_members;
+use crate::{stored_fence, whereabouts};
+
+/// A running node, and the files with which it reaches its former members.
+pub(crate) struct RecoveryGuard {
+    pub(crate) node: Node,
+    pub(crate) files: Files,
+}
+
+/// The sources of addresses and credentials. They are read for each round, since certificates get renewed.
+#[derive(Clone)]
+pub(crate) struct Files {
+    pub(crate) data_dir: PathBuf,
+    pub(crate) identity: NodeFile,
+    /// The directory with the CA, if the node has one.
+    pub(crate) authority: Option<PathBuf>,
+}
+
+impl RecoveryGuard {
+    /// Asks the members that this node's own recovery has removed. Call this before the node serves clients.
+    pub(crate) async fn check_at_start(&self) {
+        if self.may_be_undone() {
+            let addresses = |files: &Files| former_members::read(&files.data_dir).into_values().collect();
+            let reporter = timeout(START_TIMEOUT, self.ask_former_members(addresses)).await;
+            self.fence(reporter.ok().flatten()).await;
+        }
+    }
+
+    /// Asks the former members while any of them dials this node, and the current ones now and then. Never returns.
+    pub(crate) async fn run(self) {
+        let mut members_asked = Instant::now();
+        loop {
+            sleep(CHECK_INTERVAL).await;
+            if self.may_be_undone() && !self.node.removal_fence().refused_peers().is_empty() {
+                self.fence(self.ask_former_members(Files::known_addresses).await).await;
+            }
+            if self.may_be_undone() && members_asked.elapsed() >= MEMBERS_INTERVAL {
+                members_asked = Instant::now();
+                let reporter = self.node.cluster_health().await.observations.replaced_by();
+                self.fence(reporter).await;
+            }
+        }
+    }
+
+    /// Only a forced recovery reaches such a term.
+    fn may_be_undone(&self) -> bool {
+        self.node.superseded_by().is_none() && self.node.status().term().0 >= TERMS_AHEAD
+    }
+
+    async fn fence(&self, reporter: Option<NodeId>) {
+        if let Some(by) = reporter {
+            stored_fence::raise(&self.node, by).await;
+            error!(peer = by.0, "fenced_as_undone_recovery");
+        }
+    }
+
+    /// The first node at one of the `addresses` that has undone the recovery behind this cluster.
+    async fn ask_former_members(&self, addresses: fn(&Files) -> Vec<PeerAddress>) -> Option<NodeId> {
+        let files = self.files.clone();
+        let membership = self.node.memberships().borrow().membership.clone();
+        let read = move || {
+            let current = whereabouts::of_members(&files.data_dir, &files.identity, &membership);
+            let mut seen: BTreeSet<String> = current.values().map(ToString::to_string).collect();
+            let mut addresses = addresses(&files);
+            addresses.retain(|address| seen.insert(address.to_string()));
+            files.credentials().map(|credentials| (addresses, credentials))
+        };
+        let (addresses, credentials) = spawn_blocking(read).await.ok()??;
+        let own = Box::pin(self.node.report()).await;
+        let mut asking = FuturesUnordered::new();
+        for address in &addresses {
+            asking.push(timeout(REPORT_TIMEOUT, self.report_at(address, &credentials)));
+        }
+        while let Some(answer) = asking.next().await {
+            if let Some(other) = answer.ok().flatten().filter(|other| Observations::has_undone(other, &own)) {
+                return Some(other.status.node);
+            }
+        }
+        None
+    }
+
+    async fn report_at(&self, address: &PeerAddress, credentials: &Credentials) -> Option<MemberReport> {
+        let cluster = self.files.identity.cluster;
+        let (head, tail) = Inspection::Report.encode().ok()?.into_parts();
+        let connection = ClientConnection::connect(address, credentials, cluster).await.ok()?;
+        let response = connection.request(head, tail).await;
+        connection.close().await;
+        let (head, tail) = response.ok()?;
+        let InspectionAnswer::Report(report) = InspectionAnswer::decode_parts(head, tail).ok()? else { return None };
+        (report.status.cluster == cluster).then_some(*report)
+    }
+}
+
+impl Files {
+    /// The record of a recovery is missing if an older release has made it, or another member.
+    fn known_addresses(&self) -> Vec<PeerAddress> {
+        let first = whereabouts::of_members(&self.data_dir, &self.identity, &self.identity.genesis());
+        let listed = Volume::listed_around(&self.data_dir).unwrap_or_default();
+        let listed = listed.into_values().filter_map(|address| address.parse().ok());
+        former_members::read(&self.data_dir).into_values().chain(first.into_values()).chain(listed).collect()
+    }
+
+    /// A node's own certificate isn't valid for clients.
+    fn credentials(&self) -> Option<Credentials> {
+        let authority = self.authority.as_deref().and_then(|dir| AuthorityFolder::open(dir).ok());
+        if let Some(authority) = authority {
+            return ClusterSecret::of(authority).admin().ok();
+        }
+        Some(ClientConfig::load(&self.data_dir.parent()?.join(ADMIN_FOLDER)).ok()?.credentials)
+    }
+}
+
+/// How long lost hosts may delay the start of a recovered node.
+const START_TIMEOUT: Duration = Duration::from_secs(2);
+
+const REPORT_TIMEOUT: Duration = Duration::from_secs(4);
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+const MEMBERS_INTERVAL: Duration = Duration::from_secs(5);
