@@ -32,6 +32,7 @@ use crate::error::{ErrorKind, OrKind, ServerError, blocking};
 use crate::file_access::{check_owner, is_absent, is_directory};
 use crate::formation::name_records;
 use crate::formation::plan::ClusterPlan;
+use crate::formation::vetoes;
 use crate::formation::volume::Volume;
 use crate::formation::waiting;
 use crate::history::undone_recovery::{Files, RecoveryGuard};
@@ -468,6 +469,7 @@ fn open(path: &Path, plan: Option<&ClusterPlan>) -> Result<(DataDir, Option<Volu
         return Err(ErrorKind::RolledBack.because(kept));
     }
     let volume = plan.map(|plan| Volume::around(&mut directory, plan)).transpose()?;
+    plan.map(vetoes::record_host).transpose().or_kind(ErrorKind::Storage)?;
     Ok((directory, volume))
 }
 

@@ -61,6 +61,7 @@
 //! | state | kind | if it is lost |
 //! |---|---|---|
 //! | `ca.key`, `ca.pem`, `cluster.toml`, `client/`, `plan.toml`, `restore-begun` | derived | They come from the secret and the member list, or from a repeated restore. With `init`, the first three are configuration. |
+//! | `member-of-CLUSTER` in the host state | derived | The next start with the volume writes it. |
 //! | `issued/` | replicated | The catalog has the records. |
 //! | the secret, settings, denylist files, HTTPS keys, the private network's key, bucket credentials, the backup key | configuration | Keep your own copies. |
 

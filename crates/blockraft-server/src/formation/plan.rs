@@ -1,6 +1,7 @@
 //! What a member knows before its first start: its name, the members' addresses and the secret.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 
 use blockraft_transport::PeerAddress;
 use thiserror::Error;
@@ -16,6 +17,7 @@ pub struct ClusterPlan {
     /// A new cluster numbers its members in the order of their names.
     pub(crate) members: BTreeMap<String, PeerAddress>,
     pub(crate) secret: ClusterSecret,
+    pub(crate) host_state: Option<PathBuf>,
 }
 
 /// Why a list of members can't be used.
@@ -70,9 +72,17 @@ impl ClusterPlan {
         }
         let name = name.trim().trim_matches('"').to_lowercase();
         match members.get(&name).cloned() {
-            Some(address) => Ok(Self { name, address, members, secret }),
+            Some(address) => Ok(Self { name, address, members, secret, host_state: None }),
             None => Err(PlanError::NotListed { name, listed: members.into_keys().collect() }),
         }
+    }
+
+    /// Records in `dir`, which must be outside the volume, that this host has run a member of the cluster.
+    ///
+    /// On an empty or unmounted volume, the member then waits for admission, and never bootstraps the cluster again.
+    #[must_use]
+    pub fn with_host_state(self, dir: impl Into<PathBuf>) -> Self {
+        Self { host_state: Some(dir.into()), ..self }
     }
 
     /// The members' addresses as text, by name.

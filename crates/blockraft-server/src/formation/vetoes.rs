@@ -3,7 +3,8 @@
 //! The listed members can't supply it if the list is incomplete, or if all their volumes are unmounted.
 
 use core::time::Duration;
-use std::path::Path;
+use std::fs;
+use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use blockraft_transport_quic::{QuicLimits, QuicTransport, Refusal};
@@ -25,7 +26,32 @@ pub(crate) fn find(unfinished: &Path, plan: &ClusterPlan) -> Result<Option<Strin
             file.display()
         )));
     }
-    Ok(None)
+    let Some(file) = host_record(plan) else { return Ok(None) };
+    Ok(exists(&file)?.then(|| {
+        format!(
+            "this host has run a member of the cluster, but the volume is empty. Mount it, and restart. If all volumes \
+             are lost, restore a backup. To bootstrap an empty cluster instead, use a new secret, or delete {} and restart",
+            file.display()
+        )
+    }))
+}
+
+/// Records outside the volume that this host runs a member, if the plan names a place for that.
+pub(crate) fn record_host(plan: &ClusterPlan) -> Result<(), anyhow::Error> {
+    let Some((dir, file)) = plan.host_state.as_ref().zip(host_record(plan)) else { return Ok(()) };
+    let write = || {
+        if is_present(&file)? {
+            return Ok(());
+        }
+        fs::create_dir_all(dir)?;
+        durable_file::replace(&file, b"")
+    };
+    write().with_context(|| format!("writing {}; the host state needs a writable directory", file.display()))
+}
+
+/// An empty file for each cluster.
+fn host_record(plan: &ClusterPlan) -> Option<PathBuf> {
+    Some(plan.host_state.as_ref()?.join(format!("member-of-{}", plan.secret.cluster())))
 }
 
 /// Whether a member of an existing cluster dials `endpoint`, which has a member's id and no wire version.

@@ -106,3 +106,14 @@ async fn a_second_cluster_is_fenced_when_a_member_of_the_first_returns() {
     first.shutdown().await.expect("stopped");
     second.shutdown().await.expect("stopped");
 }
+
+#[tokio::test]
+async fn a_host_that_has_run_a_member_bootstraps_nothing_on_an_unmounted_volume() {
+    let pair = Pair::new();
+    let host = pair.root.path().join("host");
+    let plan = pair.short_plan().with_host_state(&host);
+    pair.start(plan.clone()).await.shutdown().await.expect("stopped");
+    assert!(host.join(format!("member-of-{}", pair.secret.cluster())).exists());
+    fs::rename(pair.volume("a"), pair.volume("unmounted")).expect("moved");
+    pair.assert_no_bootstrap(plan).await;
+}

@@ -46,6 +46,10 @@ pub(crate) struct ServeArguments {
     /// The file that `blockraft secret` created, the same for all members
     #[arg(long, value_name = "FILE", env = "BLOCKRAFT_SECRET_FILE", requires = "members")]
     secret_file: Option<PathBuf>,
+    /// With --members, a directory outside the volume that records this host's cluster, so that an unmounted volume
+    /// never bootstraps it again
+    #[arg(long, value_name = "DIR", env = "BLOCKRAFT_HOST_STATE")]
+    host_state: Option<PathBuf>,
     /// The settings file; by default blockraft.toml in the data directory or on its volume, if present
     #[arg(long, value_name = "FILE", env = "BLOCKRAFT_CONFIG")]
     config: Option<PathBuf>,
@@ -209,7 +213,10 @@ fn plan(arguments: &ServeArguments) -> Result<Option<ClusterPlan>, Failure> {
     let secret = ClusterSecret::read(file);
     let secret =
         secret.map_err(|error| Failure::failed(format_args!("using the secret {}", file.display()), &error))?;
-    let plan = ClusterPlan::new(name, members, secret);
+    let plan = ClusterPlan::new(name, members, secret).map(|plan| match &arguments.host_state {
+        Some(dir) => plan.with_host_state(dir),
+        None => plan,
+    });
     plan.map(Some).map_err(|error| Failure { exit: Exit::Usage, ..Failure::failed("--members", &error) })
 }
 
