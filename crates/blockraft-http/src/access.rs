@@ -1,4 +1,4 @@
-//! Access to routes: for programs on this machine, for holders of tokens, or for all clients.
+//! Access to routes: for holders of tokens, for all clients, or for local programs until the cluster has a token.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,29 +7,36 @@ use axum::Router;
 use axum::body::Body;
 use axum::extract::Request;
 use axum::http::request::Parts;
-use axum::http::uri::Authority;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
 use blockraft_catalog::Reference;
-use blockraft_node::Consistency;
 use blockraft_node::token::parse;
+use blockraft_node::{Consistency, ReadError};
 use tokio::time::Instant;
 
-use crate::access::authorization::{bearer, may_be_of_owner, may_be_ours};
+use crate::access::authorization::{bearer, may_be_ours};
+use crate::access::first_token::Freshness;
+use crate::access::host_check::AllowedHosts;
+use crate::api_origin::Listed;
 use crate::audit;
-use crate::caller::{Caller, Reach, is_forwarded};
-use crate::connections::admission::is_local;
+use crate::caller::{Caller, Reach, is_browser, is_forwarded};
 use crate::connections::crowd::{Client, Crowd};
 use crate::connections::source::Source;
+use crate::no_quorum::explain;
 use crate::owner_access::allows_route;
+use crate::pinning::refusal::Refusal;
+use crate::position::may_write;
+use crate::rpc::failure::Failure;
 use crate::rpc::upload::drain_refused;
 use crate::served::Served;
 use crate::token::Token;
 
 mod authorization;
+pub(crate) mod first_token;
+mod host_check;
 
-/// The clients that may use routes, beside programs on this machine.
+/// The clients that may use routes, beside the local programs of a cluster that has never had a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Audience {
     /// All clients.
@@ -40,40 +47,49 @@ pub(crate) enum Audience {
     Holders,
 }
 
+/// Why a request isn't served.
+#[derive(Debug)]
+enum Denial {
+    Refused(StatusCode, &'static str),
+    /// The member can't tell whether the cluster has tokens.
+    Undecided(ReadError),
+}
+
 /// Refuses requests from outside the audience, and adds the [`Caller`] to the others.
 pub(crate) fn guarded(router: Router, served: &Arc<Served>, reach: Reach, audience: Audience) -> Router {
     let (served, drains) = (Arc::clone(served), Crowd::default());
     router.layer(from_fn(move |request: Request, next: Next| {
         let (served, drains) = (Arc::clone(&served), drains.clone());
         async move {
+            let freshness = freshness_for(&request);
             let (mut parts, body) = request.into_parts();
             let has_credentials = parts.headers.contains_key(header::AUTHORIZATION);
-            let mut response = match caller(&served, reach, audience, &parts).await {
+            let mut response = match caller(&served, reach, audience, &parts, freshness).await {
                 Ok(caller) => {
                     // The handlers behind can trace no secret.
                     parts.headers.remove(header::AUTHORIZATION);
                     let record = audit::admit(&mut parts, &caller);
                     let is_barred =
                         audience == Audience::Holders && caller.owner().is_some() && !allows_route(parts.uri.path());
+                    let is_provisional = matches!(caller, Caller::Local)
+                        && freshness != Freshness::Current
+                        && !is_always_open(&served, audience);
                     parts.extensions.insert(caller);
                     let response = if is_barred {
-                        refuse(
-                            &drains,
-                            &parts,
-                            body,
-                            (
-                                StatusCode::FORBIDDEN,
-                                "this route requires an operator's token (a token without an owner)\n",
-                            ),
-                        )
-                        .await
+                        drain(&drains, &parts, body).await;
+                        refusal(StatusCode::FORBIDDEN, FOR_OPERATORS)
+                    } else if is_provisional {
+                        unless_token_arrived(&served, next.run(Request::from_parts(parts, body)).await).await
                     } else {
                         next.run(Request::from_parts(parts, body)).await
                     };
                     audit::end(&record, response.status());
                     response
                 }
-                Err(refusal) => refuse(&drains, &parts, body, refusal).await,
+                Err(denial) => {
+                    drain(&drains, &parts, body).await;
+                    denial.explained(&served, &parts).await
+                }
             };
             if has_credentials {
                 keep_private(response.headers_mut());
@@ -81,6 +97,25 @@ pub(crate) fn guarded(router: Router, served: &Arc<Served>, reach: Reach, audien
             response
         }
     }))
+}
+
+fn freshness_for(request: &Request) -> Freshness {
+    if may_write(request) {
+        Freshness::Current
+    } else if request.method().is_safe() {
+        Freshness::Local
+    } else {
+        Freshness::Recent
+    }
+}
+
+/// Withholds the response to a read without a token if the replica has learned of a token meanwhile.
+async fn unless_token_arrived(served: &Served, response: Response) -> Response {
+    match served.first_token.was_created(&served.node, Freshness::Local).await {
+        Ok(false) => response,
+        Ok(true) => refusal(StatusCode::UNAUTHORIZED, MISSING),
+        Err(_) => refusal(StatusCode::SERVICE_UNAVAILABLE, UNDECIDED),
+    }
 }
 
 /// A shared cache would hand the response to clients without the token, or without the password of a proxy.
@@ -100,53 +135,81 @@ async fn caller(
     reach: Reach,
     audience: Audience,
     request: &Parts,
-) -> Result<Caller, (StatusCode, &'static str)> {
-    let headers = &request.headers;
-    // Also on this machine: an owner that clears its list mustn't remove the pins of all.
-    if audience == Audience::Holders && may_be_of_owner(request) {
+    freshness: Freshness,
+) -> Result<Caller, Denial> {
+    let config = &served.config;
+    let has_credentials = request.headers.contains_key(header::AUTHORIZATION);
+    // Proxies forward their own passwords, and pinning clients insist on sending some token. Those count as no
+    // credentials, wherever a request needs none.
+    let has_token = match audience {
+        Audience::Everybody => false,
+        Audience::Readers => has_credentials && may_be_ours(request),
+        Audience::Holders => may_be_ours(request),
+    };
+    if has_token {
         return holder(served, audience, request).await;
     }
+    let check_host =
+        |hosts: AllowedHosts| hosts.check(served, request).map_err(|text| Denial::Refused(StatusCode::FORBIDDEN, text));
     // A public site often stands behind a proxy, whose requests can look like those of this machine.
-    let is_partly_open = audience == Audience::Readers && served.config.public_shared;
-    if reach == Reach::Loopback && !is_partly_open && !served.config.tokens_on_loopback && !is_forwarded(headers) {
-        // A web page can point a domain name at this machine (DNS rebinding), and the browser would let the page read all
-        // answers.
-        let is_open = audience == Audience::Readers && (served.config.public_reads || served.config.insecure);
-        let is_named = audience == Audience::Readers && has_known_host(served, headers);
-        return if is_open || is_named || is_local(headers) {
-            Ok(Caller::Local)
-        } else if audience == Audience::Readers {
-            Err((StatusCode::FORBIDDEN, FOREIGN_NAME))
-        } else {
-            Err((StatusCode::FORBIDDEN, "this address answers requests to localhost and loopback addresses only\n"))
-        };
-    }
+    let is_partly_open = audience == Audience::Readers && config.public_shared;
+    let is_public = audience == Audience::Readers && (config.public_reads || is_partly_open);
+    let is_direct =
+        reach == Reach::Loopback && !is_partly_open && !config.tokens_on_loopback && !is_forwarded(&request.headers);
+
     if audience == Audience::Everybody {
+        // Probes and the console's files hold no data. Where tokens protect the rest, they are served under any name.
+        if is_direct
+            && let Err(denial) = check_host(AllowedHosts::Loopback)
+            && !matches!(served.first_token.was_created(&served.node, Freshness::Local).await, Ok(true))
+        {
+            return Err(denial);
+        }
         return Ok(Caller::Reader);
     }
-    let is_read = matches!(request.method, Method::GET | Method::HEAD | Method::OPTIONS);
-    let is_public = audience == Audience::Readers && (served.config.public_reads || is_partly_open) && is_read;
-    let anonymous = if served.config.insecure { Some(Caller::Anybody) } else { is_public.then_some(Caller::Reader) };
-    // Proxies forward their own passwords. Those count as no credentials, wherever a request needs none.
-    if headers.contains_key(header::AUTHORIZATION) && (anonymous.is_none() || may_be_ours(request)) {
+    if is_direct {
+        let needs_token = if is_always_open(served, audience) {
+            Ok(false)
+        } else {
+            served.first_token.was_created(&served.node, freshness).await
+        };
+        if !matches!(needs_token, Ok(true)) {
+            if audience == Audience::Holders {
+                check_host(AllowedHosts::Loopback)?;
+            } else if !is_public {
+                check_host(if config.insecure { AllowedHosts::Network } else { AllowedHosts::Gateway })?;
+            }
+            return needs_token.map(|_| Caller::Local).map_err(Denial::Undecided);
+        }
+    }
+    if config.insecure {
+        // A certificate doesn't match a stranger's name. Browsers mark every request that isn't a plain read.
+        let has_tls = reach == Reach::Elsewhere && config.tls.is_some();
+        let is_of_program = !request.method.is_safe() && !is_browser(&request.headers);
+        if !(is_public || has_tls || is_of_program || request.extensions.get::<Listed>().is_some()) {
+            check_host(AllowedHosts::Network)?;
+        }
+        return Ok(Caller::Anybody);
+    }
+    if is_public && matches!(request.method, Method::GET | Method::HEAD | Method::OPTIONS) {
+        return Ok(Caller::Reader);
+    }
+    if has_credentials {
         return holder(served, audience, request).await;
     }
-    anonymous.ok_or((StatusCode::UNAUTHORIZED, "a token is needed, as `Authorization: Bearer …`\n"))
+    Err(Denial::Refused(StatusCode::UNAUTHORIZED, MISSING))
 }
 
-/// Whether `Host` is below `localhost` or in the configuration. Strangers can't point such a name anywhere.
-fn has_known_host(served: &Served, headers: &HeaderMap) -> bool {
-    headers
-        .get_all(header::HOST)
-        .iter()
-        .all(|host| Authority::try_from(host.as_bytes()).is_ok_and(|host| served.hosts().find(host.host()).is_some()))
+/// Whether the routes need no token even in a cluster that has tokens.
+fn is_always_open(served: &Served, audience: Audience) -> bool {
+    served.config.insecure || (audience == Audience::Readers && served.config.public_reads)
 }
 
 /// Checks the request's token. The local replica may accept a token, but only a linearizable read may reject one.
-async fn holder(served: &Served, audience: Audience, request: &Parts) -> Result<Caller, (StatusCode, &'static str)> {
-    let unknown = (StatusCode::UNAUTHORIZED, "the token is unknown, revoked or expired\n");
-    let text = bearer(&request.headers).ok_or((StatusCode::UNAUTHORIZED, OTHER_SCHEME))?;
-    let (name, secret) = parse(text).ok_or((StatusCode::UNAUTHORIZED, MALFORMED))?;
+async fn holder(served: &Served, audience: Audience, request: &Parts) -> Result<Caller, Denial> {
+    let unknown = Denial::Refused(StatusCode::UNAUTHORIZED, "the token is unknown, revoked or expired\n");
+    let text = bearer(&request.headers).ok_or(Denial::Refused(StatusCode::UNAUTHORIZED, OTHER_SCHEME))?;
+    let (name, secret) = parse(text).ok_or(Denial::Refused(StatusCode::UNAUTHORIZED, MALFORMED))?;
     let valid = |reference: Reference| {
         let now = served.node.cluster_time().now() / 1_000;
         Token::from_target(&reference.target).ok().filter(|token| token.is_proven_by(secret) && !token.has_ended(now))
@@ -159,7 +222,7 @@ async fn holder(served: &Served, audience: Audience, request: &Parts) -> Result<
     }
     let started = Instant::now();
     let read = served.node.reference(name.token_label(), Consistency::Linearizable).await;
-    let reference = read.map_err(|_| (StatusCode::SERVICE_UNAVAILABLE, UNVERIFIED))?.value;
+    let reference = read.map_err(|_| Denial::Refused(StatusCode::SERVICE_UNAVAILABLE, UNVERIFIED))?.value;
     // Overwriting the later time of a concurrent check only shortens the lease.
     *served.tokens_confirmed.lock() = Some(started);
     reference.and_then(valid).map(|token| Caller::Holder(name, token)).ok_or(unknown)
@@ -174,11 +237,31 @@ fn trusts_replica(served: &Served, audience: Audience, request: &Parts) -> bool 
     matches!(request.method, Method::GET | Method::HEAD) && (is_diagnostic || has_lease)
 }
 
-async fn refuse(drains: &Crowd, request: &Parts, body: Body, (status, text): (StatusCode, &'static str)) -> Response {
+impl Denial {
+    async fn explained(self, served: &Served, request: &Parts) -> Response {
+        let path = request.uri.path();
+        // In the form in which the route itself reports a missing quorum.
+        let failure = match self {
+            Self::Refused(status, text) => return refusal(status, text),
+            Self::Undecided(_) if request.method.is_safe() => {
+                return refusal(StatusCode::SERVICE_UNAVAILABLE, UNDECIDED);
+            }
+            Self::Undecided(error) if path.starts_with("/pins") => Refusal::from(error).into_response(),
+            Self::Undecided(error) => Failure::from(error).into_response(),
+        };
+        explain(failure, &served.node, Some(&Caller::Local)).await
+    }
+}
+
+/// Reads the body of a refused request, so that the client gets to read the response.
+async fn drain(drains: &Crowd, request: &Parts, body: Body) {
     let client = Client::of(None, Source::of(&request.extensions).address);
     if let Some(_drain) = drains.admit(&client, DRAINS_MAX) {
         drain_refused(&request.headers, body).await;
     }
+}
+
+fn refusal(status: StatusCode, text: &'static str) -> Response {
     let mut response = (status, text).into_response();
     if status == StatusCode::UNAUTHORIZED {
         response.headers_mut().insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
@@ -203,18 +286,22 @@ const MALFORMED: &str =
 
 const OTHER_SCHEME: &str = "send the token as `Authorization: Bearer TOKEN`; with `ipfs`, as --api-auth bearer:TOKEN\n";
 
-const FOREIGN_NAME: &str = "this gateway answers requests to localhost and loopback addresses only: use such an address, \
-    add the name to http_sites or http_subdomain_hosts, or write http_public_reads = true into blockraft.toml if everybody may read\n";
+const MISSING: &str = "a token is needed: create one with `blockraft token add NAME --scope SCOPE`, and send it as \
+    `Authorization: Bearer TOKEN`; with `ipfs`, as --api-auth bearer:TOKEN\n";
+
+const UNDECIDED: &str = "this node can't tell now whether a token is needed; retry later, or use another node\n";
+
+const FOR_OPERATORS: &str = "this route requires an operator's token (a token without an owner)\n";
 
 #[cfg(test)]
 mod tests {
     use std::io;
 
     use axum::body::Body;
-    use axum::http::{Request, StatusCode};
+    use axum::http::Request;
     use futures::{FutureExt, stream};
 
-    use super::{DRAINS_MAX, refuse};
+    use super::{DRAINS_MAX, drain};
     use crate::connections::crowd::Crowd;
 
     #[tokio::test]
@@ -223,7 +310,7 @@ mod tests {
         let mut waiting = Vec::new();
         for _ in 0..DRAINS_MAX {
             let body = Body::from_stream(stream::pending::<io::Result<Vec<u8>>>());
-            let mut refusal = Box::pin(refuse(&drains, &parts, body, (StatusCode::UNAUTHORIZED, "")));
+            let mut refusal = Box::pin(drain(&drains, &parts, body));
             if refusal.as_mut().now_or_never().is_none() {
                 waiting.push(refusal);
             }

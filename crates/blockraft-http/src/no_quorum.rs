@@ -24,7 +24,8 @@ pub(crate) fn with_verdict(router: Router<Arc<Served>>, node: &Node) -> Router<A
     }))
 }
 
-async fn explain(mut response: Response, node: &Node, caller: Option<&Caller>) -> Response {
+/// Adds the verdict to a response that a missing quorum caused, if the caller is an operator.
+pub(crate) async fn explain(mut response: Response, node: &Node, caller: Option<&Caller>) -> Response {
     let is_operator = caller.is_some_and(|caller| caller.owner().is_none());
     let Some(failure) = response.extensions_mut().remove::<QuorumFailure>() else { return response };
     if !is_operator || node.current_leader().is_some() {

@@ -13,6 +13,7 @@ use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
+use crate::access::first_token::FirstToken;
 use crate::active_denylist::ActiveDenylist;
 use crate::add_defaults::AddDefaults;
 use crate::api_origin::ApiOrigin;
@@ -60,7 +61,7 @@ pub struct HttpConfig {
     pub public_shared: bool,
     /// Whether clients on other machines have all permissions without a token, and without TLS if `tls` is `None`.
     pub insecure: bool,
-    /// Whether programs on this machine need tokens like all other clients: for a node behind a proxy.
+    /// Whether programs on this machine need a token even before the cluster has one. Afterwards they always do.
     pub tokens_on_loopback: bool,
     /// The host names of web sites, and the domains with a subdomain for each root.
     pub hosts: Hosts,
@@ -96,6 +97,7 @@ pub(crate) struct Served {
     pub(crate) walk: tokio::sync::Mutex<()>,
     /// When the last successful linearizable token check began. The replica has all revocations from before then.
     pub(crate) tokens_confirmed: Mutex<Option<Instant>>,
+    pub(crate) first_token: FirstToken,
     /// The number of answers with status 429.
     pub(crate) overloads: Arc<AtomicU64>,
     pub(crate) traffic: Arc<Traffic>,

@@ -47,7 +47,7 @@ struct Listener {
 }
 
 impl Server {
-    /// Binds the addresses. By default, requests to loopback addresses need no token; see [`HttpConfig`].
+    /// Binds the addresses. Requests to loopback addresses need no token until the cluster has one; see [`HttpConfig`].
     ///
     /// # Errors
     ///
@@ -130,6 +130,7 @@ impl Server {
                 filling: Default::default(),
                 walk: Default::default(),
                 tokens_confirmed: Default::default(),
+                first_token: Default::default(),
                 overloads: Arc::default(),
                 traffic: Arc::default(),
                 bandwidth: Bandwidth::since(Instant::now()).into(),

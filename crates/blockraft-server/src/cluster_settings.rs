@@ -21,8 +21,6 @@ pub use denylists::named_denylists;
 #[doc(hidden)]
 pub use denylists::{appended_rules, denylist_blocks};
 pub use differences::differences;
-#[doc(hidden)]
-pub use differences::token_bypass;
 pub use operations::{
     add_sites, deny, deny_in, get, is_pin_expiry_paused, list, list_sites, remove_site, replace_sites, set, unset,
 };

@@ -1,6 +1,7 @@
 //! Makes, lists and removes the tokens for HTTP. Changes need the client `admin`.
 
-use blockraft_catalog::{Owner, Target};
+use blockraft_catalog::settings_records::cid_of;
+use blockraft_catalog::{Owner, Reserved, Target};
 use blockraft_client::{Client, Consistency, GraphError, ListedReference, OwnerUpdate, ReferenceChange};
 use blockraft_node::token::{Scope, TOKENS, Token, TokenName};
 use futures::stream::{self, BoxStream};
@@ -60,6 +61,8 @@ impl Grant {
 
 /// Makes a token, and returns its text. The cluster keeps only a hash of the secret.
 ///
+/// From its first token on, a cluster requires tokens on loopback too.
+///
 /// # Errors
 /// See [`HttpTokenError`]. After an unknown outcome, remove the token and make it again.
 pub async fn add(client: &Client, name: &TokenName, grant: Grant) -> Result<String, HttpTokenError> {
@@ -90,11 +93,25 @@ pub async fn add_for(
 }
 
 async fn store(client: &Client, name: &TokenName, (token, text): (Token, String)) -> Result<String, HttpTokenError> {
+    require_tokens(client).await?;
     let change = ReferenceChange { name: name.token_label().into(), expected: None, target: Some(token.to_target().0) };
     match client.change_reference(change).await {
         Ok(()) => Ok(text),
         Err(GraphError::ReferenceDiffers) => Err(HttpTokenError::Exists(name.clone())),
         Err(error) => Err(error.into()),
+    }
+}
+
+/// Sets the marker that keeps loopback closed after the last token is revoked.
+async fn require_tokens(client: &Client) -> Result<(), GraphError> {
+    let name = Reserved::TokensRequired.prefix();
+    if client.reference(name, Consistency::Linearizable).await?.is_some() {
+        return Ok(());
+    }
+    let change = ReferenceChange { name: name.to_owned(), expected: None, target: Some(cid_of(&())) };
+    match client.change_reference(change).await {
+        Ok(()) | Err(GraphError::ReferenceDiffers) => Ok(()),
+        Err(error) => Err(error),
     }
 }
 

@@ -57,7 +57,7 @@ fn settings(api: u16, gateway: u16) -> String {
         r#"# The settings of this node. Restart the node after a change.
 # `blockraft config show --data DIR` lists all settings, and `blockraft config check --data DIR` validates them.
 
-# Kubo's RPC, the Pinning Service API, the console and metrics. Programs on this machine need no token.
+# Kubo's RPC, the Pinning Service API, the console and metrics. They need no token until you create the first one.
 http_api = "127.0.0.1:{api}"
 
 # The gateway, which serves /ipfs/CID and web sites.

@@ -312,6 +312,11 @@ impl Cluster {
             Load::Blocks => (String::new(), (plan.pattern == Pattern::Course).then_some(MEMBERS_LOG_ENTRIES)),
             Load::Model => (plan.features.iter().map(|feature| feature.settings).collect(), Some(MODEL_LOG_ENTRIES)),
         };
+        // These features create tokens, which are enforced, while the model's other clients send none.
+        let has_tokens = plan.features.iter().any(|feature| matches!(feature.name, "tokens" | "owners"));
+        if has_tokens && matches!(plan.load, Load::Model) {
+            settings.push_str("http_insecure = true\n");
+        }
         let log_entries = self.log_entries.or(entries);
         settings.extend(log_entries.map(|entries| format!("log_entries_max = {entries}\n")));
         let journal = if plan.pattern == Pattern::OnePowerCut { Journal::Lazy } else { Journal::Usual };

@@ -32,6 +32,8 @@ kinds! {
     RevokedKey = "lost-key/", Dropped;
     /// An HTTP token.
     Token = "token/", KeptWithTokens;
+    /// Marks a cluster that has had a token, and so requires one on loopback even after the last one is revoked.
+    TokensRequired = "tokens-required", Kept;
     /// The bytes that a token has uploaded.
     TokenUsage = "usage/", KeptWithTokens;
     /// The time of the last backup.
@@ -72,7 +74,7 @@ kinds! {
     MemberName = "member/", Dropped;
     /// The IPNS keys' names and tombstones. The members of a restored cluster record the key files that they have.
     IpnsKey = "key/", Dropped;
-    /// Marks a member that needs no token on loopback, although owners have tokens.
+    /// Marks a member of release 0.7.0 that needs no token on loopback, although owners have tokens.
     OpenLoopback = "open-loopback/", Kept;
     /// The clusters that this one was restored from.
     Ancestor = "ancestor/", Kept;

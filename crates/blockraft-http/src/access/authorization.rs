@@ -14,7 +14,7 @@ pub(crate) fn bearer(headers: &HeaderMap) -> Option<&str> {
 /// Whether the client may have meant to send an owner's token. Such a request must never count as one without a token.
 ///
 /// Other credentials don't match: pinning clients insist on sending some token, and proxies forward their own passwords.
-pub(crate) fn may_be_of_owner(request: &Parts) -> bool {
+fn may_be_of_owner(request: &Parts) -> bool {
     let Parts { headers, uri, .. } = request;
     headers.get_all(AUTHORIZATION).iter().any(|value| resembles_owners(&String::from_utf8_lossy(value.as_bytes())))
         || headers.values().any(|value| has_owners_secret(value.as_bytes()))

@@ -39,8 +39,8 @@ async fn dispatch(State((served, checks)): State<(Arc<Served>, Router)>, request
         if is_of_content.unwrap_or(may_be_linked) {
             let response = next.run(Request::from_parts(parts.clone(), body)).await;
             // A private gateway refuses a load balancer before it looks for a DNSLink record.
-            let is_unlinked =
-                response.extensions().get::<NoSite>().is_some() || response.status() == StatusCode::UNAUTHORIZED;
+            let is_refused = matches!(response.status(), StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN);
+            let is_unlinked = response.extensions().get::<NoSite>().is_some() || is_refused;
             if is_of_content.is_some() || !is_unlinked {
                 return response;
             }

@@ -158,6 +158,7 @@ async fn mutated_forwarded_hosts_never_replace_the_host_of_a_root() {
         filling: Default::default(),
         walk: Default::default(),
         tokens_confirmed: Default::default(),
+        first_token: Default::default(),
         overloads: Arc::default(),
         traffic: Arc::default(),
         bandwidth: Bandwidth::since(Instant::now()).into(),

@@ -245,12 +245,12 @@ async fn the_scope_write_pins_only_roots_that_it_uploads() {
 
 #[tokio::test]
 async fn a_gateway_on_loopback_answers_other_names_only_if_it_is_open() {
-    for (public_reads, insecure, status) in [(false, false, 403), (true, false, 200), (false, true, 200)] {
+    for (public_reads, insecure, status) in [(false, false, 403), (true, false, 200), (false, true, 403)] {
         let mut config = HttpConfig::new("1.2.3");
         (config.public_reads, config.insecure) = (public_reads, insecure);
         let answer = Site::of(1, config).await.get("/ipfs/bafkqaaa", &["Host: node.example"]).await;
         assert_eq!(answer.status, status);
-        assert!(status == 200 || answer.text().contains("http_public_reads"));
+        assert!(status == 200 || answer.text().contains(if insecure { "IP address" } else { "http_public_reads" }));
     }
 }
 
@@ -364,7 +364,7 @@ async fn a_response_to_a_request_with_a_proxys_password_is_private() {
 
 #[tokio::test]
 async fn a_tenants_truncated_token_in_a_basic_login_gets_no_local_rights() {
-    let site = Site::new().await;
+    let site = Site::of(1, HttpConfig { insecure: true, ..HttpConfig::new("1.2.3") }).await;
     let status = async |login: String| {
         let header = format!("Authorization: Basic {}", Base::Base64Pad.encode(login));
         site.ask_api("/pins", &[&header]).await.status
@@ -375,7 +375,6 @@ async fn a_tenants_truncated_token_in_a_basic_login_gets_no_local_rights() {
     }
     assert_eq!(status(format!("{}:", &owned[..30])).await, 401);
     let operators = token(&site.access.node, "operator", Scope::Admin, None, None).await;
-    for login in [format!("me:{operators}"), "blockraft_staging:p".to_owned()] {
-        assert_eq!(status(login).await, 200);
-    }
+    assert_eq!(status(format!("me:{operators}")).await, 401);
+    assert_eq!(status("blockraft_staging:p".to_owned()).await, 200);
 }

@@ -55,7 +55,8 @@ async fn only_an_administrator_on_the_consoles_origin_reaches_quotas_and_tokens(
 
 #[tokio::test]
 async fn a_foreign_page_cannot_use_the_rights_of_local_programs() {
-    let site = Site::new().await;
+    // Local programs keep their rights beside a token only in this mode.
+    let site = Site::of(1, HttpConfig { insecure: true, ..HttpConfig::new("1.2.3") }).await;
     User::new(&site, "ann", OwnerUpdate::default()).await;
     for (method, target) in ADMIN_ROUTES {
         for header in ["Origin: http://page.example", "Origin: null", "User-Agent: Mozilla/5.0", "Host: page.example"] {

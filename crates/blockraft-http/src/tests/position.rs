@@ -64,7 +64,8 @@ async fn a_position_that_the_node_cant_reach_is_refused() {
     let refused = cut_off.get("/ipfs/bafkqaaa", &["Blockraft-Position: 1.7"]).await;
     assert!(refused.status == 503 && refused.text().contains("as of position 1.7"), "{}", refused.text());
     refused.assert_headers(&[("retry-after", "1")]);
+    let site = Site::new().await;
     for odd in ["", "7", "7.x", "-1.7"] {
-        assert_eq!(put(&cut_off, odd, b"x").await.status, 400, "{odd}");
+        assert_eq!(put(&site, odd, b"x").await.status, 400, "{odd}");
     }
 }

@@ -36,14 +36,17 @@ async fn a_whole_download_arrives_and_a_broken_download_never_looks_complete() {
         format!("/ipfs/{file}?format=car"),
     ]);
     let clients: [(&str, &[&str]); 5] = [
-        ("HTTP/1.1", &[]),
-        ("HTTP/1.0", &[]),
-        ("HTTP/1.0", &["TE: trailers"]),
-        ("HTTP/1.1", &["TE: trailers", "Origin: http://localhost", "User-Agent: Mozilla/5.0"]),
+        ("HTTP/1.1", &[&bearer]),
+        ("HTTP/1.0", &[&bearer]),
+        ("HTTP/1.0", &["TE: trailers", &bearer]),
+        (
+            "HTTP/1.1",
+            &["TE: trailers", "Host: 127.0.0.1", "Origin: http://127.0.0.1", "User-Agent: Mozilla/5.0", &bearer],
+        ),
         ("HTTP/1.1", &["TE: trailers", "Via: 1.1 proxy", &bearer]),
     ];
     for target in &targets {
-        let expected = download(&site, target, "HTTP/1.1", &[]).await.body;
+        let expected = download(&site, target, "HTTP/1.1", &[&bearer]).await.body;
         for (version, headers) in clients {
             let answer = download(&site, target, version, headers).await;
             assert!(looks_complete(&answer) && answer.body == expected, "{target} {version} {headers:?}");
@@ -75,10 +78,10 @@ async fn a_failed_write_over_http_1_0_tells_the_finished_part() {
 async fn only_a_forwarded_upload_is_answered_as_a_whole() {
     let site = Site::new().await;
     let bearer = format!("Authorization: Bearer {}", token(&site.access.node, "a", Scope::Write, None, None).await);
-    for headers in [&[][..], &["X-Forwarded-For: 192.0.2.1", bearer.as_str()]] {
+    for headers in [&[bearer.as_str()][..], &["X-Forwarded-For: 192.0.2.1", bearer.as_str()]] {
         let answer = post(&site, &upload("add?progress", headers, b"x")).await;
         assert!(looks_complete(&answer));
-        assert_eq!(answer.header("content-length").is_none(), headers.is_empty());
+        assert_eq!(answer.header("content-length").is_none(), headers.len() == 1);
     }
 }
 

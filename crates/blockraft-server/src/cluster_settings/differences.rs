@@ -7,11 +7,10 @@ use blockraft_catalog::settings_records::Head;
 use blockraft_client::reports::Asked;
 use blockraft_client::{Client, Consistency, GraphError, ListedReference};
 use blockraft_node::settings_gate::SETTINGS;
-use blockraft_node::token::TOKENS;
 use blockraft_types::NodeId;
 use serde::de::DeserializeOwned;
 
-use crate::cluster_settings::records::{NO_GATEWAY, OPEN_LOOPBACK, STANCES, Stance};
+use crate::cluster_settings::records::{NO_GATEWAY, STANCES, Stance};
 use crate::cluster_settings::values::listed;
 use crate::settings::shared::{DENYLIST, KEYS};
 
@@ -35,24 +34,6 @@ pub async fn differences(client: &Client, nodes: &[Asked]) -> Result<Vec<String>
         sentences.push(UNSERVED.to_owned());
     }
     Ok(sentences)
-}
-
-/// A warning that names the members on whose machines a local user can bypass the tenants' tokens. Needs no quorum.
-///
-/// # Errors
-/// The request failed.
-pub async fn token_bypass(client: &Client, nodes: &[Asked]) -> Result<Option<String>, GraphError> {
-    let marks = listed(client, OPEN_LOOPBACK, Consistency::Local).await?;
-    // A restore drops the tokens, but keeps the marks until each member has corrected its own.
-    if marks.is_empty() || client.references(TOKENS, None, 1, Consistency::Local).await?.references.is_empty() {
-        return Ok(None);
-    }
-    let is_open = |node: &NodeId| record::<()>(&marks, &format!("{OPEN_LOOPBACK}{}", node.0)).is_some();
-    let open = nodes.iter().map(|(member, _)| member.node).filter(is_open);
-    let open = Vec::from_iter(open.map(|node| format!("node {node}"))).join(", ");
-    Ok((!open.is_empty()).then(|| {
-        format!("local users can bypass the tenants' tokens on {open}: set http_tokens_on_loopback = true, and restart")
-    }))
 }
 
 const UNSERVED: &str = "no member can serve http_sites, because none has a gateway: set http_gateway in the \

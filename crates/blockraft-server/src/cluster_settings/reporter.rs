@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use blockraft_blocks::{HashCode, Multihash};
 use blockraft_catalog::settings_records::cid_of;
-use blockraft_catalog::{Label, ReferenceChange, Target};
+use blockraft_catalog::{Label, ReferenceChange, Reserved, Target};
 use blockraft_http::{ActiveDenylist, Hosts};
-use blockraft_node::token::{TOKENS, Token};
+use blockraft_node::token::TOKENS;
 use blockraft_node::{Consistency, Node};
 use tokio::sync::watch;
 use tokio::time::sleep;
@@ -32,8 +32,6 @@ pub(super) struct Reporter {
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Listeners {
     pub(crate) lacks_gateway: bool,
-    /// Whether local programs get access without a token that remote clients wouldn't get.
-    pub(crate) trusts_loopback: bool,
 }
 
 impl Reporter {
@@ -41,7 +39,8 @@ impl Reporter {
     pub(super) async fn run(self) {
         loop {
             if self.node.current_leader().is_some()
-                && let Err(error) = self.report().await.and(self.report_listeners().await)
+                && let Err(error) =
+                    self.report().await.and(self.report_listeners().await).and(self.require_tokens().await)
             {
                 debug!(%error, "own_settings_not_recorded");
             }
@@ -78,17 +77,23 @@ impl Reporter {
 
     /// A member without a gateway is normal beside one that has a gateway, so this is no failing [`Stance`].
     async fn report_listeners(&self) -> Result<(), anyhow::Error> {
-        let Listeners { lacks_gateway, trusts_loopback } = *self.listeners.borrow();
+        let Listeners { lacks_gateway } = *self.listeners.borrow();
         let has_sites = self.hosts.borrow().sites().next().is_some();
         self.mark(NO_GATEWAY, lacks_gateway && has_sites).await?;
-        let is_bypassed = trusts_loopback && self.has_tenants().await?;
-        self.mark(OPEN_LOOPBACK, is_bypassed).await
+        // Release 0.7.0 may have left this mark, and its `status` warns of it.
+        self.mark(OPEN_LOOPBACK, false).await
     }
 
-    /// Whether a token in the first page has an owner.
-    async fn has_tenants(&self) -> Result<bool, anyhow::Error> {
-        let page = self.node.references(TOKENS.to_owned(), None, usize::MAX, Consistency::Local).await?.value;
-        Ok(page.references.iter().any(|(_, it)| Token::from_target(&it.target).is_ok_and(|it| it.owner().is_some())))
+    /// Sets the marker that outlasts the last token, which clients of release 0.7.0 don't set with their tokens.
+    async fn require_tokens(&self) -> Result<(), anyhow::Error> {
+        let node = &self.node;
+        let name = Label::new(Reserved::TokensRequired.prefix())?;
+        if node.reference(name.clone(), Consistency::Local).await?.value.is_none()
+            && !node.references(TOKENS.to_owned(), None, 1, Consistency::Local).await?.value.references.is_empty()
+        {
+            node.change_reference(ReferenceChange { name, expected: None, target: Some(Target(cid_of(&()))) }).await?;
+        }
+        Ok(())
     }
 
     /// Creates or deletes the member's reference under `prefix`.

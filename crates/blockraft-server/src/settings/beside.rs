@@ -45,7 +45,7 @@ pub(crate) struct Beside {
     pub(crate) http_public_shared: bool,
     /// Whether other machines may do everything without TLS and tokens.
     pub(crate) http_insecure: bool,
-    /// Whether programs on this machine need tokens too.
+    /// Whether programs on this machine need a token even before the cluster has one.
     pub(crate) http_tokens_on_loopback: bool,
     /// The proxies that may state their clients' addresses.
     pub(crate) http_trusted_proxies: Vec<TrustedProxy>,

@@ -98,12 +98,7 @@ async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, Failu
         let before = find_owner(&client, owner).await.map_err(|error| pin::failure(&error))?;
         let text = http_tokens::add_for(&client, &name, grant, owner.clone(), update).await.map_err(failure)?;
         match (before, quota) {
-            (None, _) => {
-                remark_on_new(owner, quota, output);
-                if client.may_trust_loopback().await {
-                    output.warn(LOCAL_USERS);
-                }
-            }
+            (None, _) => remark_on_new(owner, quota, output),
             (Some(before), Some(quota)) if before.quota != Some(quota) => output.warn(format_args!(
                 "the quota of {owner} changed from {} to {}, for all its tokens",
                 before.quota.map_or_else(|| "unlimited".to_owned(), size::human),
@@ -202,8 +197,6 @@ fn now() -> u64 {
     UNIX_EPOCH.elapsed().unwrap_or_default().as_secs()
 }
 
-const LOCAL_USERS: &str = "users on a node's own machine need no token unless http_tokens_on_loopback is set";
-
 const DAY: u64 = 86_400;
 
 const AFTER_HELP: &str = "\
@@ -213,7 +206,8 @@ Examples:
   blockraft token ls
   blockraft token rm ci
 
-HTTP clients send the token as `Authorization: Bearer blockraft_…`.
+HTTP clients send the token as `Authorization: Bearer blockraft_…`. From the first
+token on, they need one on loopback too, even after the last token is revoked.
 
 JSON of add: {\"name\", \"token\", \"owner\", \"scope\", \"quota\", \"end\": the expiry as
   Unix time in seconds}

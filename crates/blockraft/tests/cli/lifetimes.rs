@@ -234,7 +234,9 @@ fn an_owner_deploys_complete_content_to_a_granted_reference() {
         let reply = ci.request(&format!("PUT /references/{target}"), None);
         assert_eq!(reply.status, status, "{target}: {}", reply.text());
     }
-    assert_eq!(local.request(&format!("PUT /references/blockraft/token/ci?cid={one}"), None).status, 403);
+    let admin = node.run(&["token", "add", "admin", "--scope", "admin"]);
+    let admin = local.with_token(admin.text().trim());
+    assert_eq!(admin.request(&format!("PUT /references/blockraft/token/ci?cid={one}"), None).status, 403);
     let listed = node.done(&["pin", "ls", "--long"]);
     let facts = Vec::from_iter(listed.iter().map(|pin| [&pin["cid"], &pin["owner"], &pin["expires"]]));
     assert_eq!(facts, [[&json!(two), &json!("web"), &Value::Null]]);

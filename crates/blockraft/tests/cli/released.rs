@@ -31,7 +31,10 @@ fn the_cluster_of_da2c7b6_keeps_its_state_and_takes_new_pins() {
     assert_eq!(state(&trio, 3), stored);
     assert_eq!(trio.done(&["owner", "ls", "--node", "3"])[0]["name"], "quorum");
 
-    let http = trio.http(1);
+    // The archive has a token, so loopback needs one.
+    let admin = trio.run(&["token", "add", "admin", "--scope", "admin"]).text().trim().to_owned();
+    let stored = stored.replace("\"name\":\"ci\"", "\"name\":\"admin\"\n\"name\":\"ci\"");
+    let http = trio.http(1).with_token(&admin);
     for root in [PHOTOS, PLAIN, SITE] {
         assert_eq!(pinned_spellings(&http, root), [true; 2], "{root}");
     }
@@ -51,13 +54,13 @@ fn the_cluster_of_da2c7b6_keeps_its_state_and_takes_new_pins() {
     trio.done(&["status", "--wait", "60"]);
     assert_eq!(state(&trio, 3), changed);
     for (node, root) in [(1, PHOTOS), (2, PLAIN), (3, SITE)] {
-        let http = trio.http(node);
+        let http = trio.http(node).with_token(&admin);
         assert_eq!(pinned_spellings(&http, &v1), [false, true]);
         assert_eq!(pinned_spellings(&http, root), [true; 2], "{root}");
         assert_eq!(http.rpc(&format!("dag/export?arg={root}")).status, 200, "{root}");
     }
 
-    let http = trio.http(2);
+    let http = trio.http(2).with_token(&admin);
     for (root, version) in [(PHOTOS, 0), (PLAIN, 1)] {
         http.rpc(&format!("pin/rm?arg={}", spellings(root)[version])).done();
         assert_eq!(pinned_spellings(&http, root), [false; 2], "{root}");

@@ -1,3 +1,5 @@
+use std::fs;
+
 use serde_json::json;
 
 use crate::harness::{LoneNode, PATIENCE, wait_until};
@@ -60,22 +62,22 @@ fn an_owner_is_listed_with_its_garbage_and_a_refused_pin_with_the_usage() {
 }
 
 #[test]
-fn local_access_without_a_token_is_warned_of_while_there_are_tenants() {
-    let (node, _) = LoneNode::start_with_http();
-    let warns = || node.run(&["status"]).stderr.contains("bypass the tenants' tokens on node 1");
-    assert!(!warns());
-    assert!(node.run(&["token", "add", "laptop", "--owner", "alice"]).stderr.contains("http_tokens_on_loopback"));
-    wait_until("the warning", PATIENCE, warns);
-    node.done(&["token", "rm", "laptop"]);
-    wait_until("the end of the warning", PATIENCE, || !warns());
-}
+fn loopback_needs_a_token_from_the_first_one_on_even_after_its_removal_and_a_restart() {
+    let (mut node, http) = LoneNode::start_with_http();
+    assert_eq!(node.run(&["token", "rm", "absent"]).code, 3);
+    assert_eq!(http.rpc("repo/gc").status, 200);
+    let added = node.run(&["token", "add", "dashboard", "--scope", "read"]);
+    let reader = HttpClient::at(http.address).with_token(added.text().trim());
+    assert_eq!([reader.rpc("pin/ls").status, reader.rpc("repo/gc").status], [200, 403]);
+    let refused = http.rpc("pin/ls");
+    assert!(refused.status == 401 && refused.text().contains("blockraft token add"), "{}", refused.text());
 
-#[test]
-fn a_new_tenant_causes_no_warning_if_local_users_need_a_token() {
-    for settings in [String::new(), format!("{HTTP_API}http_tokens_on_loopback = true\n")] {
-        let added = LoneNode::start_with_settings(&settings).run(&["token", "add", "laptop", "--owner", "alice"]);
-        assert!(added.code == 0 && !added.stderr.contains("loopback"), "{settings}: {}", added.stderr);
-    }
+    node.done(&["token", "rm", "dashboard"]);
+    assert_eq!([reader.rpc("pin/ls").status, http.rpc("pin/ls").status], [401, 401]);
+    assert!(node.terminate().success());
+    fs::write(node.folder().join("http.toml"), HTTP_API).unwrap();
+    node.start_again_with(&["--config", "http.toml"]);
+    assert_eq!(node.http().rpc("repo/gc").status, 401);
 }
 
 #[test]

@@ -36,10 +36,12 @@ fn clear_one_list(plan: &Plan<'_>, scene: &Scene) -> Result<()> {
     let leaf = content::links(ann.peer.rpc, &anns[1], "")?.pop().context("the file has one block")?;
     // From here on, only the cluster has the files.
     [&ann, &bob].iter().try_for_each(|user| user.peer.ipfs(&["repo", "gc"]).map(drop))?;
+    let token = scene.members.blockraft(["token", "add", "operator", "--scope", "read"])?;
+    let call = |command: &str| node.call(&format!("{command} | Authorization: Bearer {}", token.trim()), &[]);
     let outlasts_collection = || {
         scene.members.blockraft(["gc", "--remove"])?;
-        node.call("repo/stat", &[])?;
-        anyhow::Ok(String::from_utf8(node.call("refs/local", &[])?)?.contains(&leaf))
+        call("repo/stat")?;
+        anyhow::Ok(String::from_utf8(call("refs/local")?)?.contains(&leaf))
     };
     ensure!(outlasts_collection()?, "a pinned file was collected");
 
@@ -58,7 +60,7 @@ fn clear_one_list(plan: &Plan<'_>, scene: &Scene) -> Result<()> {
 
 /// An owner renews all pins, has an upload refused, and uploads a small file. Its public pin stays public throughout.
 fn nearly_full(plan: &Plan<'_>) -> Result<()> {
-    // Without this setting, a gateway on loopback would serve private content too.
+    // Without this setting, the gateway would serve nothing without a token.
     let members = Members::open(plan.programs, &plan.folder.join("defaults"), "http_public_shared = true\n")?;
     let token = members.blockraft("token add cat --owner cat --share --quota 10MiB".split(' '))?;
     let user = User::at(Peer::start(&plan.folder.join("kubo-cat"), Role::Direct)?, &members.api(0)?, &token)?;
@@ -81,7 +83,8 @@ fn nearly_full(plan: &Plan<'_>) -> Result<()> {
             anyhow::Ok(())
         })
     };
-    let leaf = content::links(node, &roots[0], "")?.pop().context("the file has one block")?;
+    let links = user.peer.ipfs_at(node, &[&format!("--api-auth=bearer:{}", user.token), "refs", &roots[0]])?;
+    let leaf = links.lines().last().context("the file has one block")?.to_owned();
     wait::until(PATIENCE, || expect(&leaf, 200).ok()).context("the public pin isn't served")?;
     expect(&roots[1], 401)?;
 

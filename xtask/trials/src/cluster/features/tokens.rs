@@ -15,8 +15,7 @@ fn used(case: &mut Case<'_>) -> Result<()> {
     let token = (format!("token {name}"), "write".to_owned());
     let made =
         case.change("token add", &[&token], |at| at.cli(&format!("token add {name} --scope write --quota 16KiB")))?;
-    // A forwarded request needs a token on loopback too.
-    let headers = format!("X-Forwarded-For: 127.0.0.1 | Authorization: Bearer {}", text(&first(made)["token"]));
+    let headers = format!("Authorization: Bearer {}", text(&first(made)["token"]));
     let (add, file) = (format!("add?cid-version=1 | {headers}"), Graph::leaf(name.as_str()));
     let pinned = case.pin(&file, "");
     case.change("add", &[&token, &pinned], |at| at.upload(&add, file.bytes()))?;

@@ -118,7 +118,8 @@ pub(crate) fn serve(world: &World, name: &str, judge: impl FnOnce(&Endpoint) -> 
     let tenant = Tenant { client: folder.join("client"), ..world.tenant.clone() };
     let at = Endpoint { node: 1, api, tenant };
     let log = world.folder.join(format!("logs/{name}.log"));
-    let mut daemon = at.tenant.serve(&folder, &format!("http_api = \"{api}\"\n"), log)?;
+    // The backup may have tokens, and the checks send none.
+    let mut daemon = at.tenant.serve(&folder, &format!("http_api = \"{api}\"\nhttp_insecure = true\n"), log)?;
     daemon.until(|_| at.ready().ok())?;
     judge(&at).and_then(|()| replicas(&at, 1)).context(name.to_owned())
 }

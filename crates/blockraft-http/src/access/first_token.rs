@@ -1,0 +1,99 @@
+//! Whether the cluster has ever had a token. From its first token on, requests on loopback need one too.
+//!
+//! A replica that has seen no token holds only data that local programs could read before, so it may serve that data
+//! without a quorum. Anything newer must not leak: a write first catches up with the cluster, and the caller repeats the
+//! check after a read, which may have made the replica catch up.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use blockraft_node::token::TOKENS;
+use blockraft_node::{Consistency, Node, ReadError};
+use blockraft_types::Position;
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+/// What a member knows about the first token.
+#[derive(Debug, Default)]
+pub(crate) struct FirstToken {
+    /// Never reset: revoking the last token doesn't open the node.
+    is_seen: AtomicBool,
+    /// The position at which the replica last had no token, which saves the lookup while nothing is written.
+    absent_at: Mutex<Option<Position>>,
+    /// When the last successful linearizable check began.
+    confirmed: Mutex<Option<Instant>>,
+}
+
+/// How up to date the replica must be for a check.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Freshness {
+    /// Its current state is enough.
+    Local,
+    /// It has caught up within [`LEASE`], if it knows a leader. For responses that begin before all their data is read.
+    Recent,
+    /// It catches up now, or the check fails.
+    Current,
+}
+
+impl FirstToken {
+    pub(super) async fn was_created(&self, node: &Node, freshness: Freshness) -> Result<bool, ReadError> {
+        // A token in the replica decides the matter without a quorum.
+        if self.is_in_replica(node).await? {
+            return Ok(true);
+        }
+        let must_catch_up = match freshness {
+            Freshness::Local => false,
+            Freshness::Recent => {
+                node.current_leader().is_some() && self.confirmed.lock().is_none_or(|time| time.elapsed() >= LEASE)
+            }
+            Freshness::Current => true,
+        };
+        if !must_catch_up {
+            return Ok(false);
+        }
+        let started = Instant::now();
+        node.count(Consistency::Linearizable).await?;
+        *self.confirmed.lock() = Some(started);
+        self.is_in_replica(node).await
+    }
+
+    async fn is_in_replica(&self, node: &Node) -> Result<bool, ReadError> {
+        if self.is_seen.load(Ordering::Relaxed) {
+            return Ok(true);
+        }
+        let position = node.count(Consistency::Local).await?.position;
+        if *self.absent_at.lock() == Some(position) {
+            return Ok(false);
+        }
+        let page = node.references(prefix().to_owned(), None, 1, Consistency::Local).await?.value;
+        let is_found = !page.references.is_empty();
+        if is_found {
+            self.is_seen.store(true, Ordering::Relaxed);
+        } else {
+            *self.absent_at.lock() = Some(position);
+        }
+        Ok(is_found)
+    }
+}
+
+/// The common prefix of the tokens and of the marker that outlasts them, so that one lookup finds either.
+fn prefix() -> &'static str {
+    TOKENS.trim_end_matches('/')
+}
+
+const LEASE: Duration = Duration::from_secs(1);
+
+#[cfg(test)]
+mod tests {
+    use blockraft_catalog::{OnRestore, Reserved};
+
+    use super::prefix;
+
+    #[test]
+    fn the_prefix_covers_the_tokens_and_the_marker_and_no_other_kind() {
+        let kinds = [OnRestore::KeptWithTokens, OnRestore::Kept, OnRestore::Dropped].into_iter();
+        let covered = Vec::from_iter(kinds.flat_map(OnRestore::prefixes).filter(|kind| kind.starts_with(prefix())));
+        assert_eq!(covered, [Reserved::Token.prefix(), Reserved::TokensRequired.prefix()]);
+        assert_eq!(Reserved::TokensRequired.prefix(), "blockraft/tokens-required", "the name is stored");
+    }
+}

@@ -1,0 +1,67 @@
+//! The host names under which a request without a token is served.
+//!
+//! A web page can point its own domain at a node (DNS rebinding), and the browser then lets it read the responses. Such
+//! a page has no token, so requests with a token need no check.
+
+use axum::http::header::HOST;
+use axum::http::request::Parts;
+use axum::http::uri::Authority;
+
+use crate::caller::{address_of, is_loopback};
+use crate::served::Served;
+
+/// A set of host names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum AllowedHosts {
+    /// `localhost` and loopback addresses.
+    Loopback,
+    /// Also the sites and subdomains.
+    Gateway,
+    /// Also IP addresses, the host of the gateway's URL, and names that nobody can register in the public DNS.
+    Network,
+}
+
+impl AllowedHosts {
+    /// Checks the request's hosts. A request without one passes, since browsers always send it.
+    pub(super) fn check(self, served: &Served, request: &Parts) -> Result<(), &'static str> {
+        let headers = request.headers.get_all(HOST).iter().map(|host| Authority::try_from(host.as_bytes()).ok());
+        let mut hosts = headers.chain(request.uri.authority().cloned().map(Some));
+        if hosts.all(|host| host.is_some_and(|host| self.contains(served, &host))) {
+            return Ok(());
+        }
+        Err(match self {
+            Self::Loopback => "this address answers requests to localhost and loopback addresses only\n",
+            Self::Gateway => FOREIGN_AT_GATEWAY,
+            Self::Network => FOREIGN_IN_NETWORK,
+        })
+    }
+
+    fn contains(self, served: &Served, host: &Authority) -> bool {
+        let name = host.host();
+        match self {
+            Self::Loopback => is_loopback(host),
+            Self::Gateway => is_loopback(host) || served.hosts().find(name).is_some(),
+            Self::Network => {
+                address_of(host).is_some()
+                    || is_private_name(name)
+                    || served.hosts().find(name).is_some()
+                    || served.config.gateway_url.as_ref().is_some_and(|url| url.host.eq_ignore_ascii_case(name))
+            }
+        }
+    }
+}
+
+/// Whether a name has one label, as a Compose service has, or ends in a domain that the public DNS doesn't delegate.
+fn is_private_name(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    let relative = name.strip_suffix('.').unwrap_or(&name);
+    !name.contains('.') || PRIVATE_SUFFIXES.iter().any(|suffix| relative.ends_with(suffix))
+}
+
+const PRIVATE_SUFFIXES: [&str; 6] = [".localhost", ".local", ".internal", ".lan", ".home.arpa", ".svc"];
+
+const FOREIGN_AT_GATEWAY: &str = "this gateway answers requests to localhost and loopback addresses only: use such an address, \
+    add the name to http_sites or http_subdomain_hosts, or write http_public_reads = true into blockraft.toml if everybody may read\n";
+
+const FOREIGN_IN_NETWORK: &str = "this node doesn't know the host name of the request: use the node's IP address, send a \
+    token, or put the name into http_gateway_url\n";
