@@ -73,7 +73,7 @@ async fn dispatch(State(served): State<Arc<Served>>, request: Request, next: Nex
     let hosts = served.hosts();
     let host = origin.as_ref().and_then(|origin| {
         let name = origin.authority.host();
-        let host = hosts.find(name)?;
+        let host = origin.meaning(&hosts, &request.headers)?;
         // A domain for subdomains keeps the gateway's own paths, and its site gets all others.
         let front_page = hosts.site(name).filter(|_| !is_routed(&request.uri));
         Some((origin, front_page.map_or(host, Host::Site)))
@@ -202,8 +202,9 @@ async fn serve_named(State(served): State<Arc<Served>>, request: Request) -> Res
     };
     let access =
         PublicBlocks::below(&named.value.root, &served, visibility).await?.named(name, named.value.names.len());
-    let host = Origin::of(&request, &served).map(|origin| origin.authority);
-    let answered = if host.is_some_and(|host| served.hosts().find(host.host()) == Some(Host::Domain)) {
+    let is_domain = Origin::of(&request, &served)
+        .is_some_and(|origin| origin.meaning(&served.hosts(), &request.headers) == Some(Host::Domain));
+    let answered = if is_domain {
         // No content runs under the origin of such a domain.
         Ok(named.redirect(&request.uri))
     } else {

@@ -2,7 +2,7 @@
 
 use axum::http::request::Parts;
 use axum::http::uri::Authority;
-use axum::http::{HeaderName, StatusCode, Uri, header};
+use axum::http::{HeaderMap, HeaderName, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use blockraft_blocks::Cid;
 use blockraft_blocks::cid::CidVersion;
@@ -11,7 +11,7 @@ use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 
 use crate::gateway::query::Query;
 use crate::gateway::refusal::Refusal;
-use crate::hosts::{Host, LABEL_BYTES_MAX};
+use crate::hosts::{Host, Hosts, LABEL_BYTES_MAX};
 use crate::served::Served;
 
 /// Scheme, host and port, as the client wrote them in front of any proxy.
@@ -45,6 +45,18 @@ impl Origin {
             None => served.has_tls_at_gateway,
         };
         Some(Self { authority, has_tls })
+    }
+
+    /// What the origin's host stands for. To a browser, `localhost` is a domain with subdomains, as in Kubo, so that
+    /// stored pages never share its origin. Other clients may neither follow redirects nor resolve such subdomains.
+    pub(crate) fn meaning<'a>(&'a self, hosts: &'a Hosts, headers: &HeaderMap) -> Option<Host<'a>> {
+        let name = self.authority.host();
+        hosts.find(name).or_else(|| {
+            // A script can change the user agent, but not the other header.
+            let is_browser = headers.contains_key("sec-fetch-dest")
+                || headers.get(header::USER_AGENT).is_some_and(|agent| agent.as_bytes().starts_with(b"Mozilla/"));
+            (is_browser && name.trim_end_matches('.').eq_ignore_ascii_case("localhost")).then_some(Host::Domain)
+        })
     }
 
     /// The redirect from `/ipfs/CID/…` on this domain to the root's subdomain; `None` for a path without a root.

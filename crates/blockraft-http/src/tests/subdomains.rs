@@ -157,3 +157,18 @@ async fn cors_needs_a_setting_which_admits_no_further_host() {
     let api = ask(site.api, "POST", "/api/v0/version", &[origin]).await;
     assert_eq!((api.status, api.header("access-control-allow-origin")), (403, None));
 }
+
+#[tokio::test]
+async fn a_browser_is_redirected_from_a_path_on_localhost_to_the_subdomain() {
+    let site = Site::new().await;
+    let root = site.add_folder(&[("page.html", "page")]).await;
+    let target = format!("/ipfs/{root}/page.html?a=1");
+    for browser in ["User-Agent: Mozilla/5.0", "Sec-Fetch-Dest: document"] {
+        let moved = site.get(&target, &["Host: localhost:8080", browser]).await;
+        assert_eq!(moved.status, 301, "{browser}");
+        moved.assert_headers(&[("location", &format!("http://{root}.ipfs.localhost:8080/page.html?a=1"))]);
+        assert_eq!(site.visit(&root, "/page.html", &[browser]).await.text(), "page");
+        assert_eq!(site.get(&target, &["Host: 127.0.0.1:8080", browser]).await.text(), "page");
+    }
+    assert_eq!(site.get(&target, &["Host: localhost:8080", "User-Agent: curl/8"]).await.text(), "page");
+}
