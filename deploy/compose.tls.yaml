@@ -1,10 +1,11 @@
-# TLS and tokens for compose.yaml. docs/setup/containers.md says how to apply this file.
+# TLS for compose.yaml. docs/setup/containers.md says how to apply this file.
 x-tls: &tls
   environment: &environment
     BLOCKRAFT_HTTP_CERTIFICATE: /tls/tls.crt
     BLOCKRAFT_HTTP_KEY: /tls/tls.key
+    BLOCKRAFT_HTTP_ALLOW_PLAINTEXT: "false"
     BLOCKRAFT_HTTP_INSECURE: "false"
-    # With this setting, a member refuses to start if BLOCKRAFT_HTTP_INSECURE becomes true again.
+    # With this setting, a member refuses to start if BLOCKRAFT_HTTP_INSECURE becomes true.
     BLOCKRAFT_HTTP_TOKENS_ON_LOOPBACK: "true"
   # The whole folder, since the mount of a single file would miss a renewed certificate.
   volumes: ["./secrets/tls:/tls:ro"]

@@ -15,10 +15,8 @@ x-member: &member
     BLOCKRAFT_SECRET_FILE: /run/secrets/cluster
     BLOCKRAFT_DATA: /data
     BLOCKRAFT_CLIENT: /data/client
-    # No TLS and no tokens. The ports are published on 127.0.0.1, but before Docker Engine 28, other hosts on the same
-    # network segment can reach them too. On such an engine, use compose.tls.yaml or remove `ports`.
-    # A certificate alone demands no tokens; compose.tls.yaml turns on both.
-    BLOCKRAFT_HTTP_INSECURE: "true"
+    # Every request needs a token, but travels unencrypted. compose.tls.yaml turns on TLS.
+    BLOCKRAFT_HTTP_ALLOW_PLAINTEXT: "true"
     BLOCKRAFT_HTTP_API: 0.0.0.0:5001
     BLOCKRAFT_HTTP_GATEWAY: 0.0.0.0:8080
   healthcheck:

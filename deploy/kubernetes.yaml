@@ -51,9 +51,8 @@ spec:
             - { name: BLOCKRAFT_SECRET_FILE, value: /etc/blockraft/cluster }
             - { name: BLOCKRAFT_DATA, value: /data }
             - { name: BLOCKRAFT_CLIENT, value: /data/client }
-            # No TLS and no tokens: the NetworkPolicy below decides who may read, write and delete.
-            # A certificate alone demands no tokens; kustomization.yaml turns on both.
-            - { name: BLOCKRAFT_HTTP_INSECURE, value: "true" }
+            # Every request needs a token, but travels unencrypted. kustomization.yaml turns on TLS.
+            - { name: BLOCKRAFT_HTTP_ALLOW_PLAINTEXT, value: "true" }
             - { name: BLOCKRAFT_HTTP_API, value: "0.0.0.0:5001" }
             - { name: BLOCKRAFT_HTTP_GATEWAY, value: "0.0.0.0:8080" }
             # Without a memory limit, the default would follow the host's memory instead of the request below.

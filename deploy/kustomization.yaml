@@ -1,4 +1,4 @@
-# kubernetes.yaml with TLS and tokens. docs/setup/containers.md says how to provide the Secret `blockraft-tls`.
+# kubernetes.yaml with TLS. docs/setup/containers.md says how to provide the Secret `blockraft-tls`.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources: [kubernetes.yaml]
@@ -16,8 +16,9 @@ patches:
                 env:
                   - { name: BLOCKRAFT_HTTP_CERTIFICATE, value: /tls/tls.crt }
                   - { name: BLOCKRAFT_HTTP_KEY, value: /tls/tls.key }
+                  - { name: BLOCKRAFT_HTTP_ALLOW_PLAINTEXT, value: "false" }
                   - { name: BLOCKRAFT_HTTP_INSECURE, value: "false" }
-                  # With this setting, a member refuses to start if BLOCKRAFT_HTTP_INSECURE becomes true again.
+                  # With this setting, a member refuses to start if BLOCKRAFT_HTTP_INSECURE becomes true.
                   - { name: BLOCKRAFT_HTTP_TOKENS_ON_LOOPBACK, value: "true" }
                 startupProbe:
                   httpGet: { scheme: HTTPS }

@@ -61,6 +61,8 @@ pub struct HttpConfig {
     pub public_shared: bool,
     /// Whether clients on other machines have all permissions without a token, and without TLS if `tls` is `None`.
     pub insecure: bool,
+    /// Whether other machines may connect without TLS if `tls` is `None`. They still need tokens.
+    pub allow_plaintext: bool,
     /// Whether programs on this machine need a token even before the cluster has one. Afterwards they always do.
     pub tokens_on_loopback: bool,
     /// The host names of web sites, and the domains with a subdomain for each root.
@@ -152,6 +154,7 @@ impl HttpConfig {
             public_reads: false,
             public_shared: false,
             insecure: false,
+            allow_plaintext: false,
             tokens_on_loopback: false,
             hosts: Hosts::default(),
             cors: false,

@@ -93,7 +93,7 @@ impl Server {
             let refusal = "public_reads and insecure open all content, and so contradict public_shared";
             return Err(io::Error::new(io::ErrorKind::InvalidInput, refusal));
         }
-        let allowed = config.tls.is_some() || config.insecure;
+        let allowed = config.tls.is_some() || config.allow_plaintext || config.insecure;
         let listen = async |address: Option<SocketAddr>| -> io::Result<Option<Listener>> {
             let Some(address) = address else { return Ok(None) };
             let reach = reach(address);

@@ -94,6 +94,7 @@ fn without_addresses(beside: &Beside) -> HttpConfig {
     config.release_for_kubo = beside.http_kubo_version.is_none().then(|| VERSION_FOR_KUBO.to_owned());
     (config.public_reads, config.insecure) = (beside.http_public_reads, beside.http_insecure);
     config.public_shared = beside.http_public_shared;
+    config.allow_plaintext = beside.http_allow_plaintext;
     config.tokens_on_loopback = beside.http_tokens_on_loopback;
     config.trusted_proxies.clone_from(&beside.http_trusted_proxies);
     config.idle_timeout = beside.http_idle_timeout.unwrap_or(config.idle_timeout);
@@ -146,10 +147,12 @@ fn check(beside: &Beside, has_certificate: bool) -> Result<(), anyhow::Error> {
     let for_others = [&beside.http_api, &beside.http_gateway].into_iter().flatten().find(is_for_others);
     if let Some(address) = for_others
         && !has_certificate
+        && !beside.http_allow_plaintext
         && !beside.http_insecure
     {
         bail!(
             "other machines can reach {address}: set http_certificate = \"FILE\" and http_key = \"FILE\", \
+             or http_allow_plaintext = true if tokens may cross that network unencrypted, \
              or http_insecure = true if everybody there may read, write and delete"
         );
     }

@@ -45,6 +45,7 @@ fn an_address_for_other_machines_needs_a_certificate_or_the_word_insecure() {
         assert!(check(&beside, true).is_ok());
     }
     assert!(check(&of("0.0.0.0:1", "", true), false).is_ok());
+    assert!(check(&Beside { http_allow_plaintext: true, ..of("0.0.0.0:1", "", false) }, false).is_ok());
 }
 
 #[test]

@@ -45,6 +45,8 @@ pub(crate) struct Beside {
     pub(crate) http_public_shared: bool,
     /// Whether other machines may do everything without TLS and tokens.
     pub(crate) http_insecure: bool,
+    /// Whether other machines may connect without TLS. They still need tokens.
+    pub(crate) http_allow_plaintext: bool,
     /// Whether programs on this machine need a token even before the cluster has one.
     pub(crate) http_tokens_on_loopback: bool,
     /// The proxies that may state their clients' addresses.
@@ -142,6 +144,7 @@ impl Beside {
             http_public_reads: or_default(&mut keys.http_public_reads),
             http_public_shared: or_default(&mut keys.http_public_shared),
             http_insecure: or_default(&mut keys.http_insecure),
+            http_allow_plaintext: or_default(&mut keys.http_allow_plaintext),
             http_tokens_on_loopback: or_default(&mut keys.http_tokens_on_loopback),
             http_trusted_proxies: proxies(keys)?,
             http_idle_timeout: keys.http_idle_timeout_seconds.replace(idle_seconds).map(Duration::from_secs),

@@ -102,6 +102,8 @@ pub(super) struct Keys {
     #[serde(deserialize_with = "forms::flag")]
     pub(super) http_insecure: Option<bool>,
     #[serde(deserialize_with = "forms::flag")]
+    pub(super) http_allow_plaintext: Option<bool>,
+    #[serde(deserialize_with = "forms::flag")]
     pub(super) http_tokens_on_loopback: Option<bool>,
     #[serde(deserialize_with = "forms::flag")]
     pub(super) http_cors: Option<bool>,

@@ -12,12 +12,14 @@ use crate::trio::{Trio, free_addresses};
 /// The status of an answer of a container's gateway, as soon as that listens.
 fn status(deployment: &Deployment, number: u64, host: &str, path: &str) -> u16 {
     let gateway = HttpClient::from_traces(&deployment.line_with(number, "serving_http api=\"gateway\"")).unwrap();
+    let gateway = HttpClient::at(([127, 0, 0, 1], gateway.address.port()).into());
     gateway.request(&format!("GET {path} | Host: {host}"), None).status
 }
 
 #[test]
 fn a_member_that_was_away_or_wiped_obeys_from_its_first_answer_on_and_without_a_quorum() {
     let mut deployment = Deployment::compose();
+    (0..3).for_each(|number| deployment.set(number, "BLOCKRAFT_HTTP_PUBLIC_READS", "true"));
     fs::create_dir(deployment.volume(0)).unwrap();
     fs::write(deployment.volume(0).join("blockraft.toml"), "collect_after_seconds = 77\n").unwrap();
     (0..3).for_each(|number| deployment.start(number));

@@ -279,6 +279,20 @@ fn the_default_directory_of_the_image_points_to_a_node_that_was_restored_into_th
 }
 
 #[test]
+fn the_base_recipes_require_a_token_from_the_start() {
+    for deployment in [Deployment::compose(), Deployment::kubernetes()] {
+        let (deployment, _) = formed(deployment, [0, 1, 2]);
+        let statuses = |token| {
+            ["POST /api/v0/version", "GET /references | Host: other.example", "GET /metrics"]
+                .map(|line| deployment.status_of(0, line, token))
+        };
+        assert_eq!(statuses(None), [401; 3]);
+        let added = deployment.exec(0, "token add ci --scope read");
+        assert_eq!(statuses(Some(added.text().trim())), [200; 3]);
+    }
+}
+
+#[test]
 fn with_tls_the_health_checks_pass_and_no_member_is_open() {
     for (deployment, serve) in
         [(Deployment::compose_with_tls(), "serve --name node-1"), (Deployment::kubernetes_with_tls(), "serve")]

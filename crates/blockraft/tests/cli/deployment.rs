@@ -175,8 +175,6 @@ impl Deployment {
     fn program(&self, number: u64) -> Command {
         let Container { variables, volume, secret, .. } = &self.containers[number as usize];
         let mut command = program(self.folder());
-        // A loopback address would have no TLS.
-        let http = if self.certificate.is_some() { "0.0.0.0:0" } else { "127.0.0.1:0" };
         for (name, value) in variables {
             let mut value = value.replace(secret, "secret").replace(volume, &format!("volume-{number}"));
             value = value.replace("/etc/blockraft/", "etc/");
@@ -187,7 +185,8 @@ impl Deployment {
                 !value.starts_with('/') && !value.contains(":4001"),
                 "{name} leads outside of the deployment: {value}"
             );
-            command.env(name, if value.starts_with("0.0.0.0:") { http } else { &value });
+            // A loopback address would have no TLS, and would need no token.
+            command.env(name, if value.starts_with("0.0.0.0:") { "0.0.0.0:0" } else { &value });
         }
         // Timeouts so long that a busy machine causes no elections, and no reserved disk space, for small file systems.
         command.env("BLOCKRAFT_ELECTION_MIN_MS", "600").env("BLOCKRAFT_ELECTION_MAX_MS", "1200");
@@ -245,6 +244,7 @@ impl Deployment {
     pub(crate) fn status_of(&self, number: u64, line: &str, token: Option<&str>) -> u16 {
         let http = HttpClient::from_traces(&self.traces(number)).unwrap();
         let Some(trusted) = &self.certificate else {
+            let http = HttpClient::at(([127, 0, 0, 1], http.address.port()).into());
             return token.into_iter().fold(http, HttpClient::with_token).request(line, None).status;
         };
         https::request(http.address.port(), trusted, line, token).status

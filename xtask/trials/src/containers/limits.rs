@@ -12,12 +12,16 @@ use crate::containers::{procedures, writes};
 
 /// Sends `node-2`, which is limited to 1 GiB, more concurrent transfers than its memory could buffer.
 pub(crate) fn transfer(project: &mut Project) -> Result<()> {
-    let metrics = project.run("docker compose exec node-2 curl --fail --silent http://127.0.0.1:5001/metrics")?;
+    let token = project.run("docker compose exec node-1 blockraft token add transfers --scope write")?;
+    let token = token.trim();
+    let metrics = project.run(&format!(
+        "docker compose exec node-2 curl --fail --silent --oauth2-bearer {token} http://127.0.0.1:5001/metrics"
+    ))?;
     let budget = metrics.lines().find_map(|line| line.strip_prefix("blockraft_transfer_memory_limit_bytes "));
     ensure!(budget == Some("134217728"), "node-2 has a transfer budget of {budget:?} bytes instead of 128 MiB");
     writes::during(project, |project, _| {
         let mut client = project.shell(r#"docker compose run --rm -T --entrypoint sh node-1 -ec "$SCRIPT""#);
-        let (cids, _) = engine::finish(client.env("SCRIPT", TRANSFER), "the transfers")?;
+        let (cids, _) = engine::finish(client.env("SCRIPT", format!("token={token}{TRANSFER}")), "the transfers")?;
         project.acknowledged.extend(cids.lines().map(str::to_owned));
         project.pinned.extend(cids.lines().filter(|cid| cid.starts_with("bafy")).map(str::to_owned));
         let peak = project.run("docker compose exec node-2 grep VmHWM /proc/1/status")?;
@@ -57,8 +61,8 @@ fn is_full(project: &Project) -> bool {
 /// 96 downloads of 16 MiB and 32 uploads of 2 MiB at once. Prints the CIDs of the uploaded blocks.
 const TRANSFER: &str = r#"
     cd /tmp
-    upload() { curl --fail --silent --show-error --form "file=@$1" "http://node-2:5001/api/v0/add?cid-version=1" > "$1.json"; }
-    download() { curl --fail --silent --show-error "http://node-2:8080/ipfs/$root" | cmp - large >&2; }
+    upload() { curl --fail --silent --show-error --oauth2-bearer "$token" --form "file=@$1" "http://node-2:5001/api/v0/add?cid-version=1" > "$1.json"; }
+    download() { curl --fail --silent --show-error --oauth2-bearer "$token" "http://node-2:8080/ipfs/$root" | cmp - large >&2; }
     head -c 16M /dev/urandom > large
     upload large
     root=$(blockraft add --only-hash --quiet large)

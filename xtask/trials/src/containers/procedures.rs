@@ -8,6 +8,11 @@ use crate::containers::{image, writes};
 
 pub(crate) fn first_start(project: &mut Project) -> Result<()> {
     ensure!(project.follow("Compose")?.contains("healthy: "), "`status` doesn't report a healthy cluster");
+    let status = project.run(
+        "docker compose exec node-1 curl --silent --output /dev/null --write-out '%{http_code}' \
+         http://127.0.0.1:5001/references",
+    )?;
+    ensure!(status == "401", "a request without a token got status {status}");
     write(project)
 }
 
