@@ -32,6 +32,6 @@ mod unfinished;
 
 pub use add::{AddPathError, add_path, insert_changed, insert_path};
 pub use cache::FileCache;
-pub use restore::{Existing, RestoreError, Restored, restore, resume, resume_with};
+pub use restore::{Download, Existing, RestoreError, Restored, restore, resume, resume_with};
 pub use scan::{ReadPathError, measure};
 pub use unfinished::Unfinished;

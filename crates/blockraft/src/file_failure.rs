@@ -38,13 +38,8 @@ fn known(cause: &(dyn Error + 'static)) -> Option<(Exit, Option<&'static str>)> 
         return Some((Exit::Absent, None));
     }
     if let Some(CatError::File(ReadFileError::Kind { .. })) = cause.downcast_ref() {
-        return Some((
-            Exit::Failed,
-            Some(
-                "`blockraft files` lists a directory, and `blockraft get CID/`, with the slash, writes one to the \
-                disk",
-            ),
-        ));
+        let hint = "`blockraft files` lists a directory, and `blockraft get CID` writes one to the disk";
+        return Some((Exit::Failed, Some(hint)));
     }
     match cause.downcast_ref() {
         Some(PutError::Unavailable(unavailable)) => return Some((of_unavailable(unavailable), None)),

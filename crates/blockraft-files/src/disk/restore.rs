@@ -99,6 +99,54 @@ pub enum RestoreError {
     },
 }
 
+/// A file or directory that is written beside its target, and gets the target's name only when it is complete.
+///
+/// This type decides what a download may replace. Dropping it removes an unfinished copy.
+#[derive(Debug)]
+pub struct Download<'a> {
+    copy: Unfinished,
+    target: &'a Path,
+    existing: Existing,
+}
+
+impl<'a> Download<'a> {
+    /// Checks that `target` is free or may be replaced. Creates nothing.
+    ///
+    /// # Errors
+    ///
+    /// [`RestoreError::FolderExists`] or [`RestoreError::FileExists`].
+    pub fn begin(target: &'a Path, existing: Existing) -> Result<Self, RestoreError> {
+        match fs::symlink_metadata(target) {
+            Ok(found) if found.is_dir() => Err(RestoreError::FolderExists),
+            Ok(_) if existing == Existing::Kept => Err(RestoreError::FileExists),
+            // If the metadata can't be read, writing reports the cause.
+            Ok(_) | Err(_) => Ok(Self { copy: Unfinished::beside(target), target, existing }),
+        }
+    }
+
+    /// Where to create the file or directory.
+    #[must_use]
+    pub fn path(&self) -> &Path {
+        self.copy.path()
+    }
+
+    /// Gives the copy the target's name. [`Existing::Kept`] also keeps a file that has appeared in the meantime.
+    ///
+    /// # Errors
+    ///
+    /// [`RestoreError::FileExists`] or [`RestoreError::Write`].
+    pub fn finish(&self) -> Result<(), RestoreError> {
+        let renamed = match self.existing {
+            Existing::Replaced => replace(self.path(), self.target),
+            Existing::Kept => match rename_if_free(self.path(), self.target) {
+                Err(error) if error.kind() == io::ErrorKind::AlreadyExists => return Err(RestoreError::FileExists),
+                renamed => renamed,
+            },
+        };
+        renamed.map_err(|source| RestoreError::Write { path: self.target.to_owned(), source })
+    }
+}
+
 /// Writes the file, link or folder `root` to `target`, all or nothing. `watch` hears the length of each written piece.
 ///
 /// Entries get their stored modes and modification times, without setuid and setgid.
@@ -116,17 +164,11 @@ pub async fn restore<A: BlockAccess + ?Sized>(
     existing: Existing,
     watch: &(dyn Fn(u64) + Send + Sync),
 ) -> Result<Restored, RestoreError> {
-    match fs::symlink_metadata(target) {
-        Ok(found) if found.is_dir() => return Err(RestoreError::FolderExists),
-        Ok(_) if existing == Existing::Kept => return Err(RestoreError::FileExists),
-        // If the metadata can't be read, writing reports the cause.
-        Ok(_) | Err(_) => {}
-    }
-    let copy = Unfinished::beside(target);
+    let copy = Download::begin(target, existing)?;
     let (mut restored, stamps) =
         Restoring { access: &access, watch, resuming: None }.all(root, copy.path(), &mut Err).await?;
     restored.has_skipped_metadata |= !stamps.apply();
-    rename(copy.path(), target, existing).inspect_err(|_| stamps.unlock())?;
+    copy.finish().inspect_err(|_| stamps.unlock())?;
     Ok(restored)
 }
 
@@ -393,18 +435,6 @@ async fn replace_by_copy(old: Partial, path: &Path, found: &fs::Metadata) -> io:
     let file = offload(move || io::copy(&mut (&*old.file).take(old.length), &mut file).map(|_| file)).await?;
     let _has_no_modes = file.set_permissions(Permissions::from_mode(found.mode() & 0o777));
     fs::rename(copy.path(), path).map(|()| file)
-}
-
-/// Gives the finished copy its name. A file that appeared meanwhile is kept, too.
-fn rename(copy: &Path, target: &Path, existing: Existing) -> Result<(), RestoreError> {
-    let renamed = match existing {
-        Existing::Replaced => replace(copy, target),
-        Existing::Kept => match rename_if_free(copy, target) {
-            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => return Err(RestoreError::FileExists),
-            renamed => renamed,
-        },
-    };
-    renamed.map_err(|source| RestoreError::Write { path: target.to_owned(), source })
 }
 
 /// No system call replaces a file by a folder, so the file goes first.

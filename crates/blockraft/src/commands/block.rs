@@ -9,7 +9,7 @@ use crate::commands::get::{Blocks, get_blocks};
 use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_cid};
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
-use crate::typed;
+use crate::{output_file, typed};
 
 #[derive(Debug, Subcommand)]
 #[command(after_help = "To store, measure or delete blocks, use `blockraft put`, `blockraft stat` or `blockraft rm`.")]
@@ -20,9 +20,12 @@ pub(crate) enum BlockCommand {
         /// The blocks
         #[arg(value_name = "CID", required = true, value_parser = parse_cid)]
         cids: Vec<Cid>,
-        /// The file to write or overwrite, or `-` for standard output, which is the default
+        /// The file to write, or `-` for standard output, which is the default
         #[arg(short, long, visible_alias = "out", value_name = "FILE", value_parser = typed::path())]
         output: Option<PathBuf>,
+        /// Overwrite an existing file
+        #[arg(short, long)]
+        force: bool,
         #[command(flatten)]
         consistency: ConsistencyArgument,
         #[command(flatten)]
@@ -31,9 +34,9 @@ pub(crate) enum BlockCommand {
 }
 
 pub(crate) async fn run(command: BlockCommand, output: &mut Output) -> Result<Exit, Failure> {
-    let BlockCommand::Get { cids, output: to, consistency, connection } = command;
-    let blocks = Blocks { cids: &cids, consistency: consistency.get(), warns_of_roots: false };
-    get_blocks(&blocks, to.as_deref(), &connection, output).await
+    let BlockCommand::Get { cids, output: to, force, consistency, connection } = command;
+    let blocks = Blocks { cids: &cids, consistency: consistency.get() };
+    get_blocks(&blocks, to.as_deref(), output_file::existing(force), &connection, output).await
 }
 
 const GET_HELP: &str = "\
@@ -43,7 +46,7 @@ Examples:
   blockraft block get --consistency linearizable bafkrei…
 
 Every block is verified. To download a whole file or directory, use
-`blockraft get CID/`.
+`blockraft get CID`.
 
 JSON, with --output FILE: {\"cid\", \"present\", \"bytes\", \"error\"}
 Exit code 3: at least one block is missing.";

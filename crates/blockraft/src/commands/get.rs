@@ -3,48 +3,45 @@
 mod content;
 
 use std::collections::BTreeMap;
-use std::fs::OpenOptions;
+use std::fs::File;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use blockraft_blocks::{Cid, Codec};
 use blockraft_client::{Client, Consistency, GetError};
-use blockraft_files::disk::{Existing, Unfinished};
-use blockraft_graph::node::UnixFsNode;
+use blockraft_files::disk::{Download, Existing, RestoreError};
 use blockraft_graph::path::ContentPath;
 use blockraft_input::shown::escaped;
 use clap::Args;
 use futures::StreamExt;
 use serde_json::{Value, json};
 
-use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_cid, parse_path};
+use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_path};
 use crate::exit::{Exit, Failure, causes, of_unavailable};
 use crate::interrupt::interruptible;
 use crate::output::{Format, Output};
+use crate::output_file::{self, OutputStream};
 use crate::reach::Reach;
 use crate::typed;
 
-/// Get blocks, or write a file or folder to the disk.
+/// Download a file or directory.
 ///
-/// A CID alone means the bytes of the block; several blocks are written one after the other. A path, such as CID/name,
-/// CID/, /ipfs/CID or ipfs://CID, means the file or folder there.
-///
-/// Every block is verified. Without --continue, a file or folder appears only when all blocks were fetched. For blocks, a
-/// pipe, a device or a link's target receives the bytes as they arrive.
+/// Every block is verified. Without --continue, a file or directory appears only when all blocks were fetched. A pipe or
+/// a device receives the bytes as they arrive.
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct GetArguments {
-    /// Paths of files or directories (CID/ or CID/name), or bare CIDs of single blocks
+    /// The files or directories: a CID, CID/name, /ipfs/CID/name, ipfs://CID/name or a gateway URL
     #[arg(value_name = "CID", required = true, value_parser = parse_wanted)]
     wanted: Vec<Wanted>,
-    /// The output path, or `-` for standard output. By default, blocks go to standard output, and files and directories
-    /// are named after the last component of their path
+    /// The output path, or `-` for standard output. By default, the file of a bare CID goes to standard output, and
+    /// anything else is named after the last component of its path
     #[arg(short, long, visible_alias = "out", value_name = "FILE", value_parser = typed::path())]
     output: Option<PathBuf>,
-    /// Overwrite an existing file when downloading a path. Single blocks always overwrite the output file
+    /// Overwrite an existing file
     #[arg(short, long)]
     force: bool,
-    /// Resume the download of a path: write in place, and keep partial output after a failure. With --force, also
+    /// Resume a download: write in place, and keep partial output after a failure. With --force, also
     /// overwrite files whose content differs.
     ///
     /// The output is complete only after exit code 0. Existing files are hashed, and a partial file resumes from its
@@ -60,85 +57,95 @@ pub(crate) struct GetArguments {
 
 /// An argument of the command.
 #[derive(Clone, Debug)]
-enum Wanted {
-    /// The bytes of a block.
-    Block(Cid),
-    /// A file or folder.
-    Content(ContentPath),
+struct Wanted {
+    path: ContentPath,
+    /// Whether the argument is a CID without any slash.
+    is_bare: bool,
 }
 
 fn parse_wanted(text: &str) -> Result<Wanted, String> {
-    if text.contains('/') { parse_path(text).map(Wanted::Content) } else { parse_cid(text).map(Wanted::Block) }
+    Ok(Wanted { path: parse_path(text)?, is_bare: !text.contains('/') })
 }
 
 pub(crate) async fn run(arguments: GetArguments, output: &mut Output) -> Result<Exit, Failure> {
-    let (mut cids, mut paths) = (Vec::new(), Vec::new());
-    for wanted in &arguments.wanted {
-        match wanted {
-            Wanted::Block(cid) => cids.push(cid.clone()),
-            Wanted::Content(path) => paths.push(path.clone()),
-        }
-    }
+    let GetArguments { wanted, resumes, .. } = &arguments;
     let to = arguments.output.as_deref();
-    if arguments.resumes && (!cids.is_empty() || to == Some(Path::new("-"))) {
+    let existing = output_file::existing(arguments.force);
+    if *resumes && to == Some(Path::new("-")) {
         return Err(Failure::usage("--continue only resumes downloads of files and directories on the disk")
-            .hint("write CID/ --output PATH"));
+            .hint("name a path with --output"));
     }
-    match (cids.is_empty(), paths.is_empty()) {
-        (_, true) => {
-            let blocks = Blocks { cids: &cids, consistency: arguments.consistency.get(), warns_of_roots: true };
-            get_blocks(&blocks, to, &arguments.connection, output).await
-        }
-        (true, false) => get_content(paths, to, &arguments, output).await,
-        (false, false) => {
-            let hint = "a bare CID means one block; write CID/ for the whole file or directory";
-            Err(Failure::usage("one command can't get both blocks and paths").hint(hint))
-        }
+    // Only a dag-pb block can stand for other bytes than its own.
+    if !resumes && wanted.iter().all(|wanted| wanted.is_bare && wanted.path.root.codec() != Codec::DAG_PB) {
+        let cids = Vec::from_iter(wanted.iter().map(|wanted| wanted.path.root.clone()));
+        let blocks = Blocks { cids: &cids, consistency: arguments.consistency.get() };
+        return get_blocks(&blocks, to, existing, &arguments.connection, output).await;
     }
+    get_content(&arguments, existing, output).await
 }
 
-async fn get_content(
-    paths: Vec<ContentPath>,
-    to: Option<&Path>,
-    arguments: &GetArguments,
-    output: &mut Output,
-) -> Result<Exit, Failure> {
-    if to.is_some() && 1 < paths.len() {
-        return Err(Failure::usage("--output can't be used with several paths"));
+async fn get_content(arguments: &GetArguments, existing: Existing, output: &mut Output) -> Result<Exit, Failure> {
+    let GetArguments { wanted, resumes, .. } = arguments;
+    let to = arguments.output.as_deref();
+    if to.is_some() && wanted.len() > 1 {
+        return Err(Failure::usage("--output can't be used with several paths")
+            .hint("get them one by one; to write several blocks to one file, use `blockraft block get`"));
     }
-    if arguments.force || arguments.resumes {
-        refuse_equal_names(&paths)?;
+    if wanted.iter().any(|wanted| wanted.is_bare) && !wanted.iter().all(|wanted| wanted.is_bare) {
+        return Err(Failure::usage("one command can't get both bare CIDs and paths")
+            .hint("write CID/ to save a file under its CID"));
     }
-    let to_stdout = to == Some(Path::new("-"));
-    if to_stdout && output.format() == Format::Json {
-        return Err(Failure::usage(
-            "--json needs another --output: JSON and file data can't both go to standard output",
-        ));
+    if arguments.force || *resumes {
+        refuse_equal_names(wanted.iter().map(|wanted| &wanted.path))?;
     }
+    let mut stream = match to {
+        Some(to) if !resumes => OutputStream::open(to, existing, output.format())?,
+        Some(_) | None => None,
+    };
     let client = arguments.connection.connect().await?;
     let access = arguments.consistency.access(&client);
-    let existing = if arguments.force { Existing::Replaced } else { Existing::Kept };
-    let getting = async {
-        let mut exit = Exit::Done;
-        for path in paths {
-            let got = match to {
-                Some(_) if to_stdout => content::print(&access, path, output).await,
-                to => content::write(&access, path, to, existing, arguments.resumes, output).await,
-            };
-            if let Err(failure) = got {
-                exit = exit.max(output.skip(failure)?);
+    let mut exit = Exit::Done;
+    let mut saved = Vec::new();
+    for Wanted { path, is_bare } in wanted {
+        let printing = async {
+            // A file goes to the same place whether it has one block or many.
+            if *is_bare && to.is_none() && !resumes {
+                if !content::is_file(&access, &path.root).await? {
+                    return Ok(false);
+                }
+                stream = Some(OutputStream::stdout(output.format())?);
             }
+            let Some(stream) = &mut stream else { return Ok(false) };
+            // After a failure, further bytes would be at a wrong offset.
+            if exit == Exit::Done {
+                content::print(&access, path.clone(), stream, output).await?;
+            }
+            Ok::<_, Failure>(true)
+        };
+        match printing.await {
+            Ok(true) => {}
+            Ok(false) => saved.push(path.clone()),
+            Err(failure) => exit = exit.max(output.skip(failure)?),
         }
-        Ok(exit)
-    };
-    // Standard output needs no cleaning up, and a full pipe would delay the signal.
-    let exit = if to_stdout { getting.await? } else { interruptible(getting).await? };
+    }
+    // A stream needs no cleaning up, and a full pipe would delay the signal.
+    if !saved.is_empty() {
+        let saving = async {
+            for path in saved {
+                if let Err(failure) = content::write(&access, path, to, existing, *resumes, output).await {
+                    exit = exit.max(output.skip(failure)?);
+                }
+            }
+            Ok(exit)
+        };
+        exit = interruptible(saving).await?;
+    }
     client.close().await;
     Ok(exit)
 }
 
 /// Refuses paths of which one would replace the other on the disk.
-fn refuse_equal_names(paths: &[ContentPath]) -> Result<(), Failure> {
+fn refuse_equal_names<'a>(paths: impl Iterator<Item = &'a ContentPath>) -> Result<(), Failure> {
     let mut names = BTreeMap::new();
     for path in paths {
         if let Some(other) = names.insert(content::last_name(path), path).filter(|other| *other != path) {
@@ -153,25 +160,18 @@ fn refuse_equal_names(paths: &[ContentPath]) -> Result<(), Failure> {
 pub(super) async fn get_blocks(
     blocks: &Blocks<'_>,
     to: Option<&Path>,
+    existing: Existing,
     connection: &ConnectionArguments,
     output: &mut Output,
 ) -> Result<Exit, Failure> {
     let path = to.unwrap_or(Path::new("-"));
-    let to_stdout = path == Path::new("-");
-    if to_stdout && output.format() == Format::Json {
-        return Err(Failure::usage("--json needs --output FILE: JSON and block data can't both go to standard output"));
-    }
+    let stream = OutputStream::open(path, existing, output.format())?;
     let client = connection.connect().await?;
-    let exit = if to_stdout {
-        let mut printed = |bytes: &[u8], output: &mut Output| output.bytes(bytes);
-        write_all(&client, blocks, output, &mut printed).await?
-    } else {
-        match target(path)? {
-            Target::File => {
-                interruptible(write_file(&client, blocks, path, Some(Unfinished::beside(path)), output)).await?
-            }
-            Target::InPlace => write_file(&client, blocks, path, None, output).await?,
+    let exit = match stream {
+        Some(mut stream) => {
+            write_all(&client, blocks, output, &mut |bytes, output| stream.write(bytes, output)).await?
         }
+        None => interruptible(write_file(&client, blocks, path, existing, output)).await?,
     };
     client.close().await;
     Ok(exit)
@@ -181,8 +181,6 @@ pub(super) async fn get_blocks(
 pub(super) struct Blocks<'a> {
     pub(super) cids: &'a [Cid],
     pub(super) consistency: Consistency,
-    /// Whether the user may have meant the files or directories with these roots.
-    pub(super) warns_of_roots: bool,
 }
 
 type Sink<'a> = dyn FnMut(&[u8], &mut Output) -> Result<(), Failure> + 'a;
@@ -191,47 +189,23 @@ async fn write_file(
     client: &Client,
     blocks: &Blocks<'_>,
     path: &Path,
-    unfinished: Option<Unfinished>,
+    existing: Existing,
     output: &mut Output,
 ) -> Result<Exit, Failure> {
-    let failed = |error: io::Error| Failure::failed(format_args!("writing {}", escaped(path.display())), &error);
-    // A file behind a link keeps its bytes until the first block has arrived.
-    let mut open = OpenOptions::new();
-    let open = open.write(true).create(true).truncate(unfinished.is_some());
-    let mut file = open.open(unfinished.as_ref().map_or(path, Unfinished::path)).map_err(failed)?;
-    let mut holds_old_bytes = unfinished.is_none() && file.metadata().map_err(failed)?.is_file();
-    let mut written = |bytes: &[u8], _: &mut Output| {
-        if std::mem::take(&mut holds_old_bytes) {
-            file.set_len(0).map_err(failed)?;
+    let failed = |error: io::Error| output_file::unwritten(path, &error);
+    let refused = |error: RestoreError| match error {
+        RestoreError::FolderExists => {
+            Failure::usage(format!("writing {}: it is a directory", escaped(path.display()))).hint("name a file in it")
         }
-        file.write_all(bytes).map_err(failed)
+        error => content::failure(path, path, &error),
     };
-    let exit = write_all(client, blocks, output, &mut written).await?;
-    if let (Some(unfinished), Exit::Done) = (&unfinished, exit) {
-        std::fs::rename(unfinished.path(), path).map_err(failed)?;
+    let download = Download::begin(path, existing).map_err(refused)?;
+    let mut file = File::create_new(download.path()).map_err(failed)?;
+    let exit = write_all(client, blocks, output, &mut |bytes, _| file.write_all(bytes).map_err(failed)).await?;
+    if exit == Exit::Done {
+        download.finish().map_err(refused)?;
     }
     Ok(exit)
-}
-
-/// How the output file is written.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Target {
-    /// A new file replaces the name once complete.
-    File,
-    /// The name is a device, a pipe or a link and stays one: blocks are written into it as they arrive.
-    InPlace,
-}
-
-fn target(path: &Path) -> Result<Target, Failure> {
-    match std::fs::symlink_metadata(path) {
-        Ok(found) if found.is_dir() => {
-            Err(Failure::usage(format!("writing {}: it is a folder", escaped(path.display())))
-                .hint("name a file in it"))
-        }
-        Ok(found) if !found.is_file() => Ok(Target::InPlace),
-        // If the metadata can't be read, creating the file reports the cause.
-        Ok(_) | Err(_) => Ok(Target::File),
-    }
 }
 
 async fn write_all(
@@ -240,20 +214,17 @@ async fn write_all(
     output: &mut Output,
     sink: &mut Sink<'_>,
 ) -> Result<Exit, Failure> {
-    let Blocks { cids, consistency, warns_of_roots } = *blocks;
+    let Blocks { cids, consistency } = *blocks;
     let reach = Reach::default();
     let getting = reach.while_there(cids).map(|cid| async move { (cid, client.get(cid, consistency).await) });
     let mut getting = std::pin::pin!(getting.buffered(BLOCKS_AHEAD));
-    let (mut exit, mut file_root) = (Exit::Done, None);
+    let mut exit = Exit::Done;
     while let Some((cid, got)) = getting.next().await {
         let (ended, error) = match got {
             Ok(Some(block)) => {
                 // After a missing block, further bytes would be at a wrong offset.
                 if exit == Exit::Done {
                     sink(block.bytes(), output)?;
-                }
-                if file_root.is_none() && cid.codec() == Codec::DAG_PB && UnixFsNode::read(cid, block.bytes()).is_ok() {
-                    file_root = Some(cid);
                 }
                 print(output, cid, Some(block.bytes().len()), None)?;
                 continue;
@@ -271,13 +242,6 @@ async fn write_all(
         exit = exit.max(ended);
     }
     reach.report(cids.len(), output);
-    if let Some(cid) = file_root.filter(|_| warns_of_roots) {
-        output.warn(format_args!(
-            "a bare CID gets only the root block, not the content of the file or directory.\n  \
-             To download the content, add a slash: blockraft get {cid}/\n  \
-             To get the block without this warning: blockraft block get {cid}"
-        ));
-    }
     Ok(exit)
 }
 
@@ -294,16 +258,16 @@ fn print(output: &mut Output, cid: &Cid, bytes: Option<usize>, error: Option<Str
 const BLOCKS_AHEAD: usize = 8;
 
 const AFTER_HELP: &str = "\
-Unlike `ipfs get`, a bare CID fetches only that one block. To download a whole
-file or directory, add a slash (CID/). To print a file, use `blockraft cat CID`.
-For raw blocks, prefer `blockraft block get CID`.
-
 Examples:
-  blockraft get bafybei…/ --output movie.mkv    a whole file
+  blockraft get bafybei… --output movie.mkv     a file
   blockraft get bafybei…/photos/may             a directory, saved as ./may
   blockraft get ipfs://bafybei… --output site
   blockraft get --continue bafybei…/data        a resumable download
 
-JSON for blocks, with --output FILE: {\"cid\", \"present\", \"bytes\", \"error\"}
-JSON for paths: {\"path\", \"output\", \"files\", \"bytes\"}
+Bare CIDs of other codecs than dag-pb, such as raw, are single blocks, and are
+written one after the other. For the bytes of a dag-pb block, use
+`blockraft block get CID`.
+
+JSON: {\"path\", \"output\", \"files\", \"bytes\"}
+JSON for single blocks, with --output FILE: {\"cid\", \"present\", \"bytes\", \"error\"}
 Exit code 3: at least one block is missing, or the path does not exist.";

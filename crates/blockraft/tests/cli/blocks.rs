@@ -109,13 +109,14 @@ fn what_is_no_plain_file_is_written_in_place_or_refused_and_nothing_is_left() {
     fs::create_dir(path("folder")).unwrap();
     let got = node.run(&["get", &cid, "--output", "folder"]);
     assert_eq!(got.code, 2, "{}", got.stderr);
-    assert!(got.stderr.contains("folder"), "{}", got.stderr);
+    assert!(got.stderr.contains("folder: it is a directory"), "{}", got.stderr);
 
     fs::write(path("target"), b"a longer file than the block").unwrap();
     std::os::unix::fs::symlink("target", path("link")).unwrap();
-    assert_eq!(node.run(&["get", &cid, "--output", "link"]).code, 0);
-    assert!(fs::symlink_metadata(path("link")).unwrap().is_symlink());
-    assert_eq!(fs::read(path("target")).unwrap(), b"something");
+    assert_eq!(node.run(&["get", &cid, "--output", "link"]).code, 1);
+    assert_eq!(node.run(&["get", &cid, "--output", "link", "--force"]).code, 0);
+    assert_eq!(fs::read(path("link")).unwrap(), b"something");
+    assert_eq!(fs::read(path("target")).unwrap(), b"a longer file than the block");
 
     assert!(Command::new("mkfifo").arg(path("pipe")).status().unwrap().success());
     let reading = std::thread::spawn({

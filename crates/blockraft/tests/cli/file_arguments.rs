@@ -9,7 +9,7 @@ use std::{fs, thread};
 use blockraft_graph::dag_pb::{PbLink, PbNode};
 use blockraft_graph::unixfs::{UnixFs, UnixFsKind};
 
-use crate::harness::{LoneNode, program, run_in};
+use crate::harness::{LoneNode, program, run_in, shell};
 
 #[test]
 fn a_pipe_as_an_argument_is_read() {
@@ -42,14 +42,62 @@ fn paths_of_one_name_neither_merge_nor_replace_each_other() {
 }
 
 #[test]
-fn get_tells_of_the_slash_and_of_skipped_modes() {
+fn a_bare_cid_gives_the_content_of_a_file_of_any_size() {
+    let node = LoneNode::start();
+    let read = |name: &str| fs::read(node.folder().join(name)).unwrap();
+    for length in [600, 600_000] {
+        let content = Vec::from_iter((0..length).map(|number: u32| (number / 7) as u8));
+        let cid = node.run_with(&["add", "--quiet"], &content).text().trim().to_owned();
+        for to in [&[][..], &["-o", "-"], &["-o", "/dev/stdout"]] {
+            let got = node.run(&[&["get", &cid], to].concat());
+            assert!(got.code == 0 && got.stdout == content, "{length} {to:?}: {}", got.stderr);
+        }
+        let saved = format!("saved-{length}");
+        assert_eq!(node.done(&["get", &cid, "-o", &saved])[0]["bytes"], length);
+        assert!(read(&saved) == content, "{length}");
+
+        let script = format!("echo first > log; blockraft get {cid} -o /dev/fd/3 3>> log");
+        assert!(shell(node.folder()).args(["-ec", &script]).status().unwrap().success());
+        assert!(read("log") == [&b"first\n"[..], &content].concat(), "{length}");
+    }
+    let directory = put_folder(&node, Vec::new(), None);
+    assert_eq!(node.run(&["get", &directory]).code, 0);
+    assert!(node.folder().join(&directory).is_dir());
+    assert_eq!(node.run(&["block", "get", &directory]).stdout, [10, 2, 8, 1]);
+    assert_eq!(node.run(&["get", "QmYwAPJzv5CZsnA625s3Xf2nemtYgPpHdWEz79ojWnPbdG"]).code, 3);
+}
+
+#[test]
+fn no_command_overwrites_a_file_without_force() {
+    let node = LoneNode::start();
+    let small = node.put(b"small");
+    let large = node.run_with(&["add", "--quiet"], &vec![7; 600_000]).text().trim().to_owned();
+    let mine = node.folder().join("mine");
+    let downloads =
+        [format!("get {small}"), format!("get {large}"), format!("get {large}/"), format!("block get {large}")];
+    let others = ["secret --out mine", "backup keygen mine", "add -n --cache mine blockraft-data/client"];
+    symlink("mine", node.folder().join("mine.link")).unwrap();
+    let run = |line: &str| node.run(&Vec::from_iter(line.split(' ')));
+    fs::write(&mine, "mine").unwrap();
+    let to_mine = downloads.iter().flat_map(|line| [format!("{line} -o mine"), format!("{line} -o mine.link")]);
+    for line in to_mine.chain(others.map(str::to_owned)) {
+        assert_ne!(run(&line).code, 0, "{line}");
+        assert_eq!(fs::read(&mine).unwrap(), b"mine", "{line}");
+    }
+    for line in &downloads {
+        fs::write(&mine, "mine").unwrap();
+        assert!(run(&format!("{line} -o mine")).stderr.contains("--force"), "{line}");
+        assert_eq!(run(&format!("{line} -o mine --force")).code, 0, "{line}");
+        assert_ne!(fs::read(&mine).unwrap(), b"mine", "{line}");
+    }
+}
+
+#[test]
+fn get_tells_of_skipped_modes() {
     let node = LoneNode::start();
     let (plain, with_mode) = (put_folder(&node, Vec::new(), None), put_folder(&node, Vec::new(), Some(0o2700)));
-    let block = node.run(&["get", &plain]);
-    assert_eq!((block.code, &block.stdout[..]), (0, &[10, 2, 8, 1][..]));
-    assert!(block.stderr.contains(&format!("blockraft get {plain}/")));
     assert_eq!(node.run(&["get", &node.put(b"raw")]).stderr, "");
-    assert!(node.run(&["cat", &plain]).stderr.contains("blockraft get CID/"));
+    assert!(node.run(&["cat", &plain]).stderr.contains("`blockraft get CID`"));
     let tells = |cid| node.run(&["get", &format!("{cid}/")]).stderr.contains("modes");
     assert_eq!([plain, with_mode].map(tells), [false, true]);
 }
@@ -66,9 +114,10 @@ fn a_signal_leaves_no_unfinished_copy() {
     let out = node.folder().join("out");
     fs::create_dir(&out).unwrap();
     let entries = || fs::read_dir(&out).unwrap().count();
-    for (wanted, signal) in [(vec![format!("{root}/")], 2), (vec![root; 20_000], 15)] {
+    for (words, wanted, signal) in [(&["get"][..], vec![root.clone()], 2), (&["block", "get"], vec![root; 20_000], 15)]
+    {
         let mut command = program(node.folder());
-        let mut get = command.args(["get", "-o", "out/copy"]).args(wanted).stdout(Stdio::null()).spawn().unwrap();
+        let mut get = command.args(words).args(["-o", "out/copy"]).args(wanted).stdout(Stdio::null()).spawn().unwrap();
         let deadline = Instant::now() + Duration::from_secs(60);
         while entries() == 0 && Instant::now() < deadline {
             thread::yield_now();

@@ -37,7 +37,7 @@ fn a_cache_outlasts_a_collection_and_a_broken_copy_is_completed() {
     let got = node.run(&["get", "--continue", &format!("{root}/"), "-o", "copy"]);
     assert!(got.code == 0 && got.stderr.contains("on the disk: 1.0 MiB"), "{}", got.stderr);
     assert_eq!(node.run(&["add", "-nQ", "copy"]).text().trim(), root);
-    assert_eq!(node.run(&["get", "--continue", &root]).code, 2);
+    assert_eq!(node.run(&["get", "--continue", &root, "-o", "-"]).code, 2);
 }
 
 #[test]
@@ -102,14 +102,10 @@ fn a_folder_is_added_listed_read_and_got_back() {
     assert!(part.stdout == long[1 << 20..(1 << 20) + 300_000]);
     assert!(node.run(&["cat", &root]).stderr.contains("blockraft files"));
 
-    // A CID alone is a block, as ever; a path is a file or folder.
     assert_eq!(node.run(&["get", HELLO]).stdout, b"hello world");
     let block = node.run(&["block", "get", &root]);
     assert_eq!((block.code, block.stderr.as_str()), (0, ""));
-    let bare = node.run(&["get", "--json", &root, "-o", "root-block"]);
-    assert!(bare.code == 0 && bare.stderr.starts_with("warning: a bare CID"), "{}", bare.stderr);
-    assert_eq!(fs::read(node.folder().join("root-block")).unwrap(), block.stdout);
-    let got = node.run(&["get", &format!("{root}/"), "--output", "copy"]);
+    let got = node.run(&["get", &root, "--output", "copy"]);
     assert_eq!((got.code, got.text()), (0, ""), "{}", got.stderr);
     fs::remove_file(node.folder().join("tree/.hidden")).unwrap();
     assert_eq!(snapshot(&node.folder().join("copy")), snapshot(&node.folder().join("tree")));

@@ -1,4 +1,4 @@
-//! Writes the files and folders of paths to the disk, or a file to standard output.
+//! Writes the files and folders of paths to the disk, or a file to a stream.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use blockraft_blocks::{Cid, Codec};
 use blockraft_client::ClientAccess;
 use blockraft_files::disk::{Existing, RestoreError, Restored, restore, resume_with};
-use blockraft_files::{BlockAccess, cat, resolve};
+use blockraft_files::{BlockAccess, Content, cat, open, resolve};
 use blockraft_graph::node::UnixFsNode;
 use blockraft_graph::path::ContentPath;
 use blockraft_input::shown::escaped;
@@ -16,19 +16,35 @@ use serde_json::json;
 use crate::exit::{Exit, Failure};
 use crate::file_failure::file_failure;
 use crate::output::{Format, Output};
+use crate::output_file::{FORCE_HINT, OutputStream};
 use crate::progress::Progress;
 use crate::size;
 
-/// Writes the file of a path to standard output.
-pub(super) async fn print(access: &ClientAccess, path: ContentPath, output: &mut Output) -> Result<(), Failure> {
-    let attempt = format!("getting {}", escaped(&path));
+/// Whether `root` is a file, and not a directory or a symbolic link.
+pub(super) async fn is_file(access: &ClientAccess, root: &Cid) -> Result<bool, Failure> {
+    let content = open(access, root).await.map_err(|error| file_failure(format_args!("getting {root}"), &error))?;
+    Ok(matches!(content, Content::File { .. }))
+}
+
+/// Writes the file of a path to a stream.
+pub(super) async fn print(
+    access: &ClientAccess,
+    path: ContentPath,
+    stream: &mut OutputStream,
+    output: &mut Output,
+) -> Result<(), Failure> {
+    let shown = path.to_string();
+    let attempt = format!("getting {}", escaped(&shown));
     let root = resolve(access, path).await.map_err(|error| file_failure(&attempt, &error))?;
     let access = access.clone().reading_ahead();
     let mut pieces = cat(&access, root, 0..u64::MAX);
+    let mut bytes = 0;
     while let Some(piece) = pieces.next().await {
-        output.bytes(&piece.map_err(|error| file_failure(&attempt, &error))?)?;
+        let piece = piece.map_err(|error| file_failure(&attempt, &error))?;
+        stream.write(&piece, output)?;
+        bytes += piece.len() as u64;
     }
-    Ok(())
+    report(&shown, &stream.path().to_string_lossy(), 1, bytes, output)
 }
 
 /// Writes the file or folder of a path to `to`, by default under the last name of the path.
@@ -85,9 +101,13 @@ pub(super) async fn write(
             ..Failure::new(exit, format!("{} is incomplete: {skipped} {noun} failed", escaped(&to)))
         });
     }
+    report(&shown, &to, files, bytes, output)
+}
+
+fn report(path: &str, to: &str, files: u64, bytes: u64, output: &mut Output) -> Result<(), Failure> {
     match output.format() {
         Format::Text => Ok(()),
-        Format::Json => output.line("", || json!({ "path": shown, "output": to, "files": files, "bytes": bytes })),
+        Format::Json => output.line("", || json!({ "path": path, "output": to, "files": files, "bytes": bytes })),
     }
 }
 
@@ -110,7 +130,7 @@ fn is_disk_unusable(error: &RestoreError) -> bool {
 }
 
 /// The failure to write the file or folder `name` as `target`.
-fn failure(target: &Path, name: &Path, error: &RestoreError) -> Failure {
+pub(super) fn failure(target: &Path, name: &Path, error: &RestoreError) -> Failure {
     // The unfinished copy beside the target is gone, so entries are named by their final paths.
     let attempt = |path: &Path| {
         let path: PathBuf = target.iter().chain(path.iter().skip(target.iter().count())).collect();
@@ -118,7 +138,7 @@ fn failure(target: &Path, name: &Path, error: &RestoreError) -> Failure {
     };
     let failure = Failure::failed(attempt(target), error);
     match error {
-        RestoreError::FileExists => failure.hint("replace it with --force, or name another place with --output"),
+        RestoreError::FileExists => failure.hint(FORCE_HINT),
         RestoreError::FolderExists => failure.hint(format!(
             "a directory is never replaced: resume the download with --continue, or name a new path with \
              --output, such as {}",

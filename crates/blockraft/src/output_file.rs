@@ -1,0 +1,81 @@
+//! The outputs of a download that aren't files: standard output, pipes and devices.
+//!
+//! Every other output is a [`Download`](blockraft_files::disk::Download), which replaces a file only with `--force`.
+
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::os::unix::fs::FileTypeExt;
+use std::path::{Path, PathBuf};
+
+use blockraft_files::disk::Existing;
+use blockraft_input::shown::escaped;
+
+use crate::exit::{Exit, Failure};
+use crate::output::{Format, Output};
+
+/// An output that receives bytes as they arrive.
+#[derive(Debug)]
+pub(crate) enum OutputStream {
+    Stdout,
+    Opened { file: File, path: PathBuf },
+}
+
+impl OutputStream {
+    /// Opens `path` if it is `-`, a pipe, a device or an open descriptor. Returns `None` for any other path.
+    pub(crate) fn open(path: &Path, existing: Existing, format: Format) -> Result<Option<Self>, Failure> {
+        if path == Path::new("-") {
+            return Self::stdout(format).map(Some);
+        }
+        // If the metadata can't be read, creating the file reports the cause.
+        let Ok(kind) = fs::metadata(path).map(|found| found.file_type()) else { return Ok(None) };
+        if kind.is_dir() || (kind.is_file() && !DESCRIPTORS.iter().any(|prefix| path.starts_with(prefix))) {
+            return Ok(None);
+        }
+        if kind.is_block_device() && existing == Existing::Kept {
+            let message = format!("writing {}: it is a block device", escaped(path.display()));
+            return Err(Failure::new(Exit::Failed, message).hint(FORCE_HINT));
+        }
+        // The shell has already emptied the file behind a descriptor, unless the user wrote `>>`.
+        let file = File::options().write(true).append(kind.is_file()).open(path);
+        let file = file.map_err(|error| unwritten(path, &error))?;
+        Ok(Some(Self::Opened { file, path: path.to_owned() }))
+    }
+
+    /// Standard output, unless JSON goes there.
+    pub(crate) fn stdout(format: Format) -> Result<Self, Failure> {
+        match format {
+            Format::Text => Ok(Self::Stdout),
+            Format::Json => {
+                Err(Failure::usage("--json needs --output FILE: JSON and data can't both go to standard output"))
+            }
+        }
+    }
+
+    pub(crate) fn path(&self) -> &Path {
+        match self {
+            Self::Stdout => Path::new("-"),
+            Self::Opened { path, .. } => path,
+        }
+    }
+
+    pub(crate) fn write(&mut self, bytes: &[u8], output: &mut Output) -> Result<(), Failure> {
+        match self {
+            Self::Stdout => output.bytes(bytes),
+            Self::Opened { file, path } => file.write_all(bytes).map_err(|error| unwritten(path, &error)),
+        }
+    }
+}
+
+/// The meaning of `--force`.
+pub(crate) const fn existing(force: bool) -> Existing {
+    if force { Existing::Replaced } else { Existing::Kept }
+}
+
+pub(crate) fn unwritten(path: &Path, error: &io::Error) -> Failure {
+    Failure::failed(format_args!("writing {}", escaped(path.display())), error)
+}
+
+pub(crate) const FORCE_HINT: &str = "replace it with --force, or name another place with --output";
+
+/// The links to a process's open files.
+const DESCRIPTORS: [&str; 4] = ["/dev/stdout", "/dev/stderr", "/dev/fd", "/proc/self/fd"];
