@@ -46,6 +46,25 @@ fn removed(said: &str) -> Vec<&str> {
 }
 
 #[test]
+fn advice_works_when_pasted_whatever_the_name() {
+    let node = LoneNode::start();
+    for name in ["-beta", "prices-$USD", "it's a;b", "-r *"] {
+        let added = node.run_with(&["add", "--quiet", &format!("--ref={name}"), "--keep", "2"], name.as_bytes());
+        assert_eq!(added.code, 0, "{}", added.stderr);
+        // The command fails for a reference that doesn't exist.
+        typed(&node, advice(&node.run(&["pin", "rm", added.text().trim()])));
+    }
+
+    let made = node.run(&["init", "--dir", "my $data"]);
+    let words = |start: &str| {
+        let (_, rest) = made.text().split_once(start).unwrap();
+        typed(&node, &format!("printf '%s\\n' {} >&2", rest.lines().next().unwrap()))
+    };
+    assert!(words("blockraft serve --data ").ends_with("my $data/node-1\n"), "{}", made.text());
+    assert!(words("export BLOCKRAFT_CLIENT=").ends_with("my $data/client\n"), "{}", made.text());
+}
+
+#[test]
 fn the_hint_for_a_kept_version_spares_newer_versions_unlike_keep_0() {
     let node = LoneNode::start();
     let files = versions(&node, "my data");
