@@ -49,11 +49,17 @@ pub(crate) fn print(key: &PrivateKey, output: &mut Output) -> Result<(), Failure
     output.bytes(key.expose())
 }
 
-/// Closes a file behind standard output to other users.
+/// Makes a file behind standard output private. Every command calls this before it prints a secret.
 pub(crate) fn restrict_stdout() -> Result<(), Failure> {
     let restrict = || {
         let file = File::from(io::stdout().as_fd().try_clone_to_owned()?);
-        if file.metadata()?.is_file() { file.set_permissions(Permissions::from_mode(0o600)) } else { Ok(()) }
+        let found = file.metadata()?;
+        // Only the owner can change the mode, and under `sudo -u` the file belongs to the shell's user.
+        let is_exposed = found.is_file() && found.permissions().mode() & 0o077 != 0;
+        if is_exposed { file.set_permissions(Permissions::from_mode(0o600)) } else { Ok(()) }
     };
-    restrict().map_err(|error| Failure::failed("restricting the permissions of the output file", &error))
+    restrict().map_err(|error| {
+        Failure::failed("restricting the permissions of the output file", &error)
+            .hint("other users could read the secret: run `chmod 600` on the file, and repeat the command")
+    })
 }

@@ -10,7 +10,7 @@ use serde_json::json;
 
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
-use crate::typed;
+use crate::{key_file, typed};
 
 /// Make the secret with which members form a cluster on empty volumes.
 #[derive(Debug, Args)]
@@ -31,7 +31,10 @@ pub(crate) fn run(arguments: &SecretArguments, output: &mut Output) -> Result<Ex
     };
     let (cluster, text) = (secret.cluster().to_string(), secret.to_text());
     match &arguments.out {
-        None => output.line(text.trim_end(), || json!({ "cluster": cluster, "secret": text }))?,
+        None => {
+            key_file::restrict_stdout()?;
+            output.line(text.trim_end(), || json!({ "cluster": cluster, "secret": text }))?;
+        }
         Some(out) => {
             let file = out.display().to_string();
             write_secret(out, text.as_bytes())
