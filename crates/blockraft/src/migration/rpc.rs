@@ -165,7 +165,7 @@ impl Rpc {
         let told = told.as_ref().and_then(|told| told.get("Message")?.as_str());
         let message = told.map_or_else(|| format!("the server answered {status}"), |told| escaped(told).to_string());
         let advice = match (status.as_u16(), &self.authorization) {
-            (401 | 403, None) => "pass credentials as http://USER:PASSWORD@HOST:PORT or http://TOKEN@HOST:PORT",
+            (401 | 403, None) => "pass credentials with --credentials-file, as USER:PASSWORD or a token",
             (401 | 403, Some(_)) => "check the credentials, and their AllowedPaths in Kubo's API.Authorizations",
             _ if told.is_some() => "",
             (400, _) if String::from_utf8_lossy(&text).contains("HTTPS") => {
