@@ -28,6 +28,19 @@ fn a_pipe_as_an_argument_is_read() {
 }
 
 #[test]
+fn a_link_never_becomes_the_target_of_a_reference() {
+    let node = LoneNode::start();
+    fs::create_dir(node.folder().join("release")).unwrap();
+    symlink("release", node.folder().join("current")).unwrap();
+    let deployed = node.run(&["add", "--quiet", "--ref", "www", "current/"]);
+    assert_eq!(deployed.code, 0, "{}", deployed.stderr);
+    let refused = node.run(&["add", "--ref", "www", "current"]);
+    assert!(refused.code == 2 && refused.stderr.contains("current is a symbolic link"), "{}", refused.stderr);
+    assert_eq!(node.run(&["ref", "get", "www"]).text(), deployed.text());
+    assert_eq!(node.run_with(&["add", "--ref", "piped", "/dev/stdin"], b"text").code, 0);
+}
+
+#[test]
 fn paths_of_one_name_neither_merge_nor_replace_each_other() {
     let folder = tempfile::tempdir().unwrap();
     let run = |arguments: &[&str]| run_in(folder.path(), arguments, b"");
