@@ -268,8 +268,12 @@ impl Writer<'_> {
         if links.iter().any(|link| link.name.as_ref().is_some_and(|name| !name.is_empty())) {
             return Err(ReadFileError::Name { cid: cid.clone() }.into());
         }
+        if links.len() != message.block_sizes.len() {
+            let sizes = message.block_sizes.len();
+            return Err(ReadFileError::BlockSizes { cid: cid.clone(), links: links.len(), sizes }.into());
+        }
         let sum = message.block_sizes.iter().try_fold(open.own_bytes(), |sum, size| sum.checked_add(*size));
-        let is_sound = links.len() == message.block_sizes.len() && sum == Some(open.size());
+        let is_sound = sum == Some(open.size());
         // The bound leaves room for all that a write can add.
         if !is_sound || said.is_some_and(|said| said != open.size()) || i64::try_from(open.size()).is_err() {
             return Err(ReadFileError::Size { cid: cid.clone() }.into());

@@ -86,6 +86,16 @@ pub enum ReadFileError {
         /// The block.
         cid: Cid,
     },
+    /// A node doesn't have exactly one entry in `blocksizes` for each link.
+    #[error("{cid} has {links} links but {sizes} entries in blocksizes, and a UnixFS file needs one for each link")]
+    BlockSizes {
+        /// The block.
+        cid: Cid,
+        /// The number of links.
+        links: usize,
+        /// The number of entries.
+        sizes: usize,
+    },
     /// A part of the file has a name.
     #[error("{cid} has named links, which a UnixFS file must not have")]
     Name {
@@ -201,7 +211,7 @@ impl FileReader {
         }
         let data = message.data.unwrap_or_default();
         if message.block_sizes.len() != links.len() {
-            return Err(lie());
+            return Err(ReadFileError::BlockSizes { cid: cid(), links: links.len(), sizes: message.block_sizes.len() });
         }
         let mut sizes = message.block_sizes.iter();
         let size = sizes.try_fold(data.len() as u64, |sum, size| sum.checked_add(*size)).ok_or_else(lie)?;

@@ -84,8 +84,8 @@ fn a_range_needs_only_its_own_blocks() {
 fn nodes_that_lie_about_sizes_are_refused() {
     let mut store = Store::default();
     let leaf = store.put_raw(b"four");
-    for (file_size, sizes) in [(5, vec![5]), (4, vec![3]), (4, vec![]), (3, vec![u64::MAX, 4])] {
-        let links = vec![link("", &leaf); sizes.len().max(1)];
+    for (file_size, sizes) in [(5, vec![5]), (4, vec![3]), (3, vec![u64::MAX, 4])] {
+        let links = vec![link("", &leaf); sizes.len()];
         let root = store.put(&file_node(file_size, sizes), links);
         assert!(matches!(read_all(&mut store, &root), Err(ReadFileError::Size { .. })), "{file_size}");
     }
@@ -94,6 +94,14 @@ fn nodes_that_lie_about_sizes_are_refused() {
     let without_size = UnixFs { file_size: None, ..file_node(4, vec![4]) };
     let root = store.put(&without_size, vec![link("", &leaf)]);
     assert_eq!(read_all(&mut store, &root), Err(ReadFileError::Size { cid: root }));
+}
+
+#[test]
+fn links_without_block_sizes_are_named_as_the_cause() {
+    let mut store = Store::default();
+    let leaf = store.put_raw(b"four");
+    let root = store.put(&file_node(8, vec![]), vec![link("", &leaf); 2]);
+    assert_eq!(read_all(&mut store, &root), Err(ReadFileError::BlockSizes { cid: root, links: 2, sizes: 0 }));
 }
 
 #[test]
