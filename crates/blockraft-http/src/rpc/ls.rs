@@ -1,10 +1,11 @@
-//! The entries of directories, and the chunks of files: `ls`.
+//! The entries of directories, and the links of other blocks: `ls`.
 
 use axum::response::Response;
 use blockraft_blocks::{Cid, Codec};
 use blockraft_files::{Content, OpenError, Reservation, decode_aside, decoding_cost, list, open, open_with_metadata};
 use blockraft_graph::dag_pb::{PbLink, PbNode};
 use blockraft_graph::entry::Entry;
+use blockraft_graph::links::{LinksLimits, links};
 use blockraft_graph::metadata::Metadata;
 use blockraft_graph::unixfs::UnixFsTime;
 use blockraft_input::date;
@@ -84,9 +85,12 @@ impl Lister {
 
     async fn entries(&self, path: &str) -> Result<impl Stream<Item = Result<Value, Failure>>, Failure> {
         let cid = block_at(&self.access, path).await?;
-        let mut entries = match open(&self.access, &cid).await? {
-            Content::Directory => list(self.access.clone(), cid).map_err(Failure::from).boxed(),
-            Content::File { .. } | Content::Symlink { .. } => stream::iter(self.chunks(&cid).await?).map(Ok).boxed(),
+        let is_directory =
+            cid.codec() == Codec::DAG_PB && matches!(open(&self.access, &cid).await?, Content::Directory);
+        let mut entries = if is_directory {
+            list(self.access.clone(), cid).map_err(Failure::from).boxed()
+        } else {
+            stream::iter(self.links(&cid).await?).map(Ok).boxed()
         };
         if !self.is_streamed {
             entries = sorted(entries, self.access.node.memory_budget().charge(0)).await?;
@@ -96,13 +100,15 @@ impl Lister {
         Ok(entries.map_ok(|entry| self.link(entry)).try_buffered(AT_ONCE))
     }
 
-    /// The links in the root of a file.
-    async fn chunks(&self, cid: &Cid) -> Result<Vec<Entry>, Failure> {
-        if cid.codec() == Codec::RAW {
-            return Ok(Vec::new());
-        }
+    /// The links in the root of a file, or in a block of another codec. The latter have no names or sizes, as in Kubo.
+    async fn links(&self, cid: &Cid) -> Result<Vec<Entry>, Failure> {
+        let codec = cid.codec();
         let bytes = bytes_of(&self.access.node, cid).await?;
-        let node = decode_aside(decoding_cost(cid.codec(), &bytes), move || PbNode::decode_shared(&bytes)).await?;
+        if codec != Codec::DAG_PB {
+            let cids = decode_aside(decoding_cost(codec, &bytes), move || links(codec, &bytes, LinksLimits::WIDE));
+            return Ok(cids.await?.into_iter().map(|cid| Entry { name: Bytes::new(), cid, total_size: 0 }).collect());
+        }
+        let node = decode_aside(decoding_cost(codec, &bytes), move || PbNode::decode_shared(&bytes)).await?;
         let links = node.links.into_iter();
         let entry =
             |PbLink { name, cid, size }| Entry { name: name.unwrap_or_default(), cid, total_size: size.unwrap_or(0) };

@@ -11,6 +11,19 @@ async fn put(served: &Served, value: &Value) -> String {
 }
 
 #[tokio::test]
+async fn ls_lists_the_links_of_a_value() {
+    let served = serve().await;
+    let leaf = put(&served, &json!({ "number": 7 })).await;
+    let directory = "bafyaabakaieac";
+    let root = put(&served, &json!({ "a": { "/": leaf }, "b": [{ "/": directory }] })).await;
+    let listed = served.post(&format!("ls?arg={root}")).await.json();
+    let links = listed["Objects"][0]["Links"].as_array().unwrap();
+    let seen = Vec::from_iter(links.iter().map(|link| json!([link["Hash"], link["Name"], link["Type"]])));
+    assert_eq!(seen, [json!([leaf, "", 0]), json!([directory, "", 1])]);
+    assert_eq!(served.post(&format!("ls?arg={leaf}")).await.json()["Objects"][0]["Links"], json!([]));
+}
+
+#[tokio::test]
 async fn values_are_put_read_along_paths_and_resolved() {
     let served = serve().await;
     let leaf = put(&served, &json!({ "number": 7 })).await;
