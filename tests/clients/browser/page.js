@@ -1,13 +1,15 @@
 // Uses the web page of a node in a real browser: node page.js http://127.0.0.1:5001 CHROMIUM FOLDER
 //
 // FOLDER must not exist yet. Another member is killed after the first step, and the page has to say so.
-// PINS is the number of pins for the list, at least 120. OWNER_TOKEN is a token of the owner "ann" with a quota of 1 MiB.
-// She may set the reference ann-site. The site www keeps three versions, and the cluster has a backup and a token "spare".
+// PINS is the number of pins for the list, at least 120. The owner "ann" has a quota of 1 MiB, and may set the reference ann-site.
+// The site www keeps three versions. The cluster has a backup, and no token: the script creates them with the program BLOCKRAFT.
+// An https address stands for a proxy in front of a node that requires tokens. Then only the steps with tokens run.
 // PICTURE names a file for a picture of the overview. FOLDER gets screenshots of all views at both widths.
 
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 
@@ -24,6 +26,8 @@ if (!folder) {
   console.error('usage: node page.js http://HOST:PORT CHROMIUM FOLDER')
   process.exit(2)
 }
+
+const isProxied = url.startsWith('https:')
 
 const files = {
   'notes.txt': Buffer.from('plain\n'),
@@ -46,6 +50,7 @@ const browser = await chromium.launchPersistentContext(join(folder, 'browser'), 
   executablePath,
   headless: true,
   acceptDownloads: true,
+  ignoreHTTPSErrors: isProxied,
   args: ['--headless', '--disable-gpu', '--disable-quic', '--no-first-run', '--disable-background-networking', '--disable-component-update', '--disable-sync']
 })
 browser.setDefaultTimeout(PATIENCE_MS)
@@ -75,6 +80,30 @@ const search = async (text, count) => {
     const found = [...document.querySelectorAll('#pin-list tbody a')]
     return found.length === count && found.every((link) => link.textContent.includes(text.toLowerCase()))
   }, [text, count])
+}
+const blockraft = (line) => execFileSync(process.env.BLOCKRAFT, line.split(' '), { encoding: 'utf8', stdio: 'pipe' }).trim()
+const tokens = {}
+const as = (name) => ({ Authorization: `Bearer ${tokens[name]}` })
+const get = async (path, name) => (await fetch(`${url}${path}`, { headers: as(name) })).json()
+const pinNames = async (name) => (await get('/page/pins', name)).pins.map((pin) => pin.name)
+const enter = async (text) => {
+  await page.locator('#token').fill(text)
+  await Promise.all([page.waitForEvent('load'), button('Continue').click()])
+}
+const signIn = async (name) => {
+  await Promise.all([page.waitForEvent('load'), button('Sign out').click()])
+  await enter(tokens[name])
+  await page.locator('body[data-scope]').waitFor()
+}
+const assertOnScreen = async (text) => {
+  const { y, height } = await page.locator('#outcomes').getByText(text).boundingBox()
+  assert.ok(y >= 0 && y + height <= page.viewportSize().height, `${text} is at ${y}`)
+}
+/** Holds back the requests to a path, until the returned function gives the arguments of their `route.fulfill`, or lets them pass. */
+const hold = async (path) => {
+  const { promise, resolve } = Promise.withResolvers()
+  await page.route(({ pathname }) => path.test(pathname), (route) => promise.then((response) => response ? route.fulfill(response) : route.continue()))
+  return resolve
 }
 const post = async (path, body, headers) => {
   const answer = await fetch(`${url}${path}`, { method: 'POST', body, headers })
@@ -224,7 +253,10 @@ const steps = {
     await page.getByRole('link', { name: '000', exact: true }).waitFor()
     await filesLoaded()
     await button('Next').click()
-    await page.getByRole('link', { name: '129', exact: true }).waitFor()
+    await page.getByRole('link', { name: '129', exact: true }).click()
+    await button('Download').waitFor()
+    await page.goBack()
+    await page.getByRole('link', { name: '128', exact: true }).waitFor()
     await page.goBack()
     await page.getByRole('link', { name: 'ä + 100% #1?.txt', exact: true }).click()
     await button('Download').waitFor()
@@ -314,6 +346,27 @@ const steps = {
     assert.match(await rows.innerText(), /6 B\s+\d+ (second|minute)s?\s+–\s+pinned/)
   },
 
+  async 'a pin is found by a path, and by a name with spaces around it or a part of its CID' () {
+    const cid = await rows.locator('.cid').textContent()
+    for (const text of [`/ipfs/${cid}`, ' bulk-7. ', cid.slice(20, 40)]) {
+      await search('absent-name', 0)
+      await page.getByLabel('Search pins by name or CID').fill(text)
+      await button('Unpin bulk-7.').waitFor()
+      await page.getByText(/^1 match · \d+ pins in total/).waitFor()
+    }
+  },
+
+  async 'a slow Unpin shows progress, and its failure is on the screen' () {
+    await search('', 50)
+    const respond = await hold(/^\/page\/pins\/./)
+    await rows.last().getByRole('button').click()
+    await button('Remove the pin').click()
+    await assertOnScreen(/^Unpinning .*…$/)
+    respond({ status: 503, json: { error: { details: 'no quorum; run `blockraft status`' } } })
+    await assertOnScreen(/failed: no quorum; run blockraft status$/)
+    await page.unrouteAll({ behavior: 'wait' })
+  },
+
   async 'Unpin takes the pin of its row alone' () {
     for (const name of ['twin-a', 'twin-b']) await add(name, 'twins')
     await search('twin-', 2)
@@ -356,6 +409,7 @@ const steps = {
     const [tab] = await Promise.all([browser.waitForEvent('page'), page.getByRole('link', { name: 'Open', exact: true }).first().click()])
     await tab.getByText('read rejected, opener null').waitFor()
     await assertStyled(tab, 'Second')
+    assert.equal(new URL(tab.url()).pathname, '/')
     await tab.close()
     assert.doesNotMatch(await post('/api/v0/files/ls'), /intruder/)
   },
@@ -368,6 +422,7 @@ const steps = {
     await rollBack()
     await assertPreviewed(second, 'Second')
     assert.equal(await liveCid(), second)
+    await assertOnScreen(`www now points to ${second.slice(0, 10)}`)
   },
 
   async 'the live pin is marked, and found by its CID' () {
@@ -433,17 +488,121 @@ const steps = {
     await go('Owners')
     for (const [quota, shown] of [['none', '0 B, no quota'], ['1MiB', '0 B of 1.0 MiB']]) {
       await button('Change the quota of ann').click()
-      await page.getByLabel('New quota').fill('lots')
-      await button('Save').click()
-      await page.getByText('the quota is invalid').waitFor()
+      for (const [wrong, advice] of [['lots', 'the quota is invalid'], ['10', 'Add a unit']]) {
+        await page.getByLabel('New quota').fill(wrong)
+        await button('Save').click()
+        await page.getByText(advice).waitFor()
+      }
       await page.getByLabel('New quota').fill(quota)
       await button('Save').click()
       await page.getByRole('row', { name: 'ann-site' }).getByText(shown).waitFor()
     }
+  }
+}
+
+const tokenSteps = {
+  async 'the first token makes the page ask for one, and a pasted one may have quotes' () {
+    if (isProxied) await page.goto(url)
+    for (const [name, rights] of Object.entries({
+      operator: 'admin', spare: 'read', page: 'pin --owner ann', bob: 'pin --owner bob', cat: 'pin --owner cat'
+    })) tokens[name] = blockraft(`token add ${name} --scope ${rights}`)
+    await page.locator('#token-dialog').getByText('blockraft token add NAME --scope admin').waitFor()
+    await page.keyboard.press('Escape')
+    await button('Sign in').click()
+    await page.locator('#token').fill('blockraft_operator_…')
+    await button('Continue').click()
+    assert.match(await page.locator('#token').evaluate((input) => input.validationMessage), /not a token/)
+    await enter(`“${tokens.operator}”`)
+    await verdict(isProxied ? 'Healthy' : 'Degraded')
+  },
+
+  async 'hidden files are uploaded only on request' () {
+    const project = join(folder, 'project')
+    mkdirSync(join(project, '.git'), { recursive: true })
+    for (const path of ['.env', '.git/config', 'main.c']) writeFileSync(join(project, path), path)
+    await go('Files')
+    for (const names of [['main.c'], ['.env', '.git', 'main.c']]) {
+      await page.getByLabel('Include a directory’s hidden files').setChecked(names.length > 1)
+      await page.locator('#folder-input').setInputFiles(project)
+      await page.locator('#browser').getByRole('link', { name: names[0], exact: true }).waitFor()
+      assert.deepEqual(await page.locator('#browser .name').allTextContents(), names)
+      assert.equal(await page.getByText('Skipped 2 hidden entries').count(), names.length > 1 ? 0 : 1)
+    }
+  },
+
+  async 'a cancelled upload promises nothing, and one that was sent cannot be cancelled' () {
+    const file = { name: 'single.bin', mimeType: 'application/octet-stream', buffer: randomBytes(2_000_000) }
+    const network = await browser.newCDPSession(page)
+    const limit = (uploadThroughput) => network.send('Network.emulateNetworkConditions', { offline: false, latency: 0, downloadThroughput: -1, uploadThroughput })
+    await network.send('Network.enable')
+    await limit(1000)
+    await page.locator('#files-input').setInputFiles(file)
+    await page.locator('#cancel').click()
+    await assertOnScreen('The upload was cancelled. If it was just finishing, look for single.bin in Pins.')
+    await limit(-1)
+    await network.send('Fetch.enable', { patterns: [{ urlPattern: '*/api/v0/add?*', requestStage: 'Response' }] })
+    const [[{ requestId }]] = await Promise.all([once(network, 'Fetch.requestPaused'), page.locator('#files-input').setInputFiles(file)])
+    await page.locator('#cancel:disabled').waitFor()
+    await network.send('Fetch.continueRequest', { requestId })
+    await page.locator('#browser').getByText('Pinned with its directory').waitFor()
+    await network.detach()
+    assert.deepEqual(readFileSync((await saved(() => button('Download').click())).path), file.buffer)
+  },
+
+  async 'Unpin in Files leaves the pins of tenants' () {
+    const { Hash: cid } = JSON.parse(await add('of-operator', 'shared', as('operator')))
+    for (const name of ['bob', 'cat']) await add(`of-${name}`, 'shared', as(name))
+    await page.goto(`${url}/#/${cid}`)
+    await page.locator('#browser').getByText(cid).waitFor()
+    await button('Unpin').click()
+    await page.getByText('It stays pinned by cat, bob.').waitFor()
+    await button('Remove the pin').click()
+    await page.locator('#browser').getByText('Pinned by cat, bob').waitFor()
+    assert.deepEqual([await pinNames('bob'), await pinNames('cat')], [['of-bob'], ['of-cat']])
+  },
+
+  async 'a refused action is not repeated under the next token' () {
+    await signIn('bob')
+    await button('Unpin').click()
+    blockraft('token rm bob')
+    const removals = []
+    page.on('request', (request) => request.url().includes('/pin/rm') && removals.push(request))
+    await button('Remove the pin').click()
+    await page.locator('#token-dialog').getByText('won’t be repeated').waitFor()
+    await enter(tokens.cat)
+    await page.locator('#browser').getByText('Pinned', { exact: true }).waitFor()
+    assert.deepEqual([removals.length, await pinNames('cat')], [1, ['of-cat']])
+  },
+
+  async 'without a quorum, neither the token nor the speed of the node is blamed' () {
+    const unverified = { status: 503, body: 'this node can\'t verify the token with a quorum now' }
+    const diagnosis = page.locator('#problems').getByText('verify the token with a quorum')
+    // A tenant's token passes the local check of the overview, and an unknown one waits for a quorum.
+    ;(await hold(/^\/page\/pins$/))(unverified)
+    await page.reload()
+    await diagnosis.waitFor()
+    const respond = await hold(/^\/overview$/)
+    await page.reload()
+    await page.locator('#problems').getByText('waiting for a quorum').waitFor()
+    respond(unverified)
+    await diagnosis.waitFor()
+    await page.unrouteAll({ behavior: 'wait' })
+  },
+
+  async 'a token with the scope read is offered no changes' () {
+    await signIn('spare')
+    await page.locator('#browser').getByText('Pinned by').waitFor()
+    assert.equal(await page.getByRole('button', { name: /^(Files…|Add a separate pin)$/ }).count(), 0)
+    for (const view of ['Pins', 'Owners']) {
+      await go(view)
+      await page.locator('.view:visible tbody tr').first().waitFor()
+      assert.equal(await page.getByRole('button', { name: /^(Unpin|Change the quota)/ }).count(), 0)
+    }
   },
 
   async 'a token is revoked only after a confirmation' () {
-    const names = async () => (await (await fetch(`${url}/page/tokens`)).json()).tokens.map(({ name }) => name)
+    const names = async () => (await get('/page/tokens', 'operator')).tokens.map(({ name }) => name)
+    await signIn('operator')
     await go('Tokens')
     await button('Revoke spare').click()
     await button('Keep').click()
@@ -456,14 +615,8 @@ const steps = {
   },
 
   async 'an owner sees its own pins and its usage' () {
-    const token = process.env.OWNER_TOKEN
-    // Behind a proxy, requests from this machine need a token too.
-    const proxy = { Via: '1.1 proxy' }
-    await add('of-ann', 'twins', { ...proxy, Authorization: `Bearer ${token}` })
-    await page.setExtraHTTPHeaders(proxy)
-    await page.goto(url)
-    await page.locator('#token').fill(token)
-    await button('Continue').click()
+    await add('of-ann', 'twins', as('page'))
+    await signIn('page')
     await page.getByText('1 pin · ann uses 5 B of 1.0 MiB').waitFor()
     await rows.first().waitFor()
     assert.deepEqual(await rows.getByRole('link').allTextContents(), ['of-ann'])
@@ -473,8 +626,8 @@ const steps = {
     await page.getByText('0 pins · ann uses 0 B').waitFor()
   },
 
-  async 'an owner previews and rolls back only its own site, and signs out' () {
-    const headers = { Authorization: `Bearer ${process.env.OWNER_TOKEN}` }
+  async 'an owner previews and rolls back only its own site' () {
+    const headers = as('page')
     const [older, newer] = [await deploy('ann-site', 'Old', headers), await deploy('ann-site', 'New', headers)]
     await go('Sites')
     await assertPreviewed(newer, 'New')
@@ -485,8 +638,24 @@ const steps = {
     await assertFits('owner')
     await page.goto(`${url}/#sites/www`)
     await page.getByText('there is no such reference').waitFor()
-    await button('Sign out').click()
-    await page.locator('#token').waitFor()
+  },
+
+  async 'a rollback by the operator leaves the version with its tenant' () {
+    const [, { cid }] = (await get('/references/ann-site', 'operator')).versions
+    await page.goto(`${url}/#sites/ann-site`)
+    await signIn('operator')
+    await rollBack()
+    await assertPreviewed(cid, 'New')
+    const { pins } = await get(`/page/pins?search=${cid}`, 'operator')
+    assert.deepEqual(new Set(pins.map(({ owner }) => owner)), new Set(['ann']))
+  },
+
+  async 'revoking the token in use signs out' () {
+    await go('Tokens')
+    await button('Revoke operator').click()
+    await button('Revoke the token').click()
+    await page.locator('#token-dialog').getByText('The token operator was revoked.').waitFor()
+    assert.equal(await button('Revoke operator').count(), 0)
   },
 
   async 'no script of a file ran, and nothing broke' () {
@@ -496,7 +665,7 @@ const steps = {
 }
 
 try {
-  for (const [name, step] of Object.entries(steps)) {
+  for (const [name, step] of Object.entries({ ...isProxied ? {} : steps, ...tokenSteps })) {
     await step()
     console.log(`ok      ${name}`)
   }

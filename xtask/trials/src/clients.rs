@@ -203,7 +203,7 @@ impl Clients {
         stage::timed("clients, promtool and browser", || {
             with_cluster(programs, folder, |members| {
                 play(members, &kit, &lineup, folder, rows)?;
-                watch(members, &lineup, &self.page, workspace, folder, rows)
+                watch(programs, members, &lineup, &self.page, workspace, folder, rows)
             })
         })
     }
@@ -211,7 +211,7 @@ impl Clients {
     fn run_page(&self, workspace: &Workspace, programs: &Programs, folder: &Path, rows: &mut Vec<Row>) -> Result<()> {
         let browser = Browser::install(workspace, &folder.join("browser"))?;
         with_cluster(programs, folder, |members| {
-            use_page(members, &browser, &self.page, folder).map(|row| rows.push(row))
+            use_page(programs, members, &browser, &self.page, folder).map(|row| rows.push(row))
         })
     }
 
@@ -342,6 +342,7 @@ fn play(members: &mut Members, kit: &Kit, lineup: &Lineup, folder: &Path, rows: 
 
 /// Lets Prometheus judge metrics and alerts. A browser visits sites, and uses the web page while the leader is killed.
 fn watch(
+    programs: &Programs,
     members: &mut Members,
     lineup: &Lineup,
     page: &Page,
@@ -361,14 +362,14 @@ fn watch(
     command.arg(&browser.chromium).arg(folder.join("site"));
     let ended = script::run(command, SCRIPT_TIME_MAX, |_| {})?;
     rows.push(Row { scenario: "web sites under subdomains", client: "Chromium", place: cast.own, ended });
-    rows.push(use_page(members, browser, page, folder)?);
+    rows.push(use_page(programs, members, browser, page, folder)?);
     Ok(())
 }
 
-fn use_page(members: &mut Members, browser: &Browser, page: &Page, folder: &Path) -> Result<Row> {
-    let (mut command, cast) = (page.script(members, browser, folder)?, members.cast()?);
+fn use_page(programs: &Programs, members: &mut Members, browser: &Browser, page: &Page, folder: &Path) -> Result<Row> {
+    let (mut command, cast) = (page.script(programs, members, browser, folder)?, members.cast()?);
     command.arg(members.api(cast.own)?).arg(&browser.chromium).arg(folder.join("page"));
-    let ended = run_and_kill(members, cast, command, 1, SCRIPT_TIME_MAX + page.filling_time_max())?;
+    let ended = run_and_kill(members, cast, command, 1, page.time_max())?;
     Ok(Row { scenario: "web page, leader killed", client: "Chromium", place: cast.own, ended })
 }
 

@@ -1,7 +1,7 @@
 // The overview, renewed every two seconds. The node judges the cluster's health; this page only shows the verdict.
 
 import { bucketParts } from './bucket.js'
-import { ago, byId, count, date, element, figure, isOwner, note, notice, size } from './elements.js'
+import { ago, byId, count, date, element, figure, isOwner, note, notice, size, withCode } from './elements.js'
 import { graphs, recordActivity, recordLag } from './graphs.js'
 import { memberTable, nameOf } from './members.js'
 import { identify } from './owners.js'
@@ -10,7 +10,10 @@ import { swarmParts } from './swarm.js'
 
 const PAUSE_MS = 2000
 /** The node itself waits for members that don't respond. */
-const TIMEOUT_MS = 10_000
+const SLOW_MS = 10_000
+/** Longer than the node waits for a quorum to check a token, so that its own diagnosis arrives. */
+const TIMEOUT_MS = 45_000
+const SILENT = ['This node hasn’t responded yet.', 'It may be overloaded, or be waiting for a quorum to check your token.']
 const DAYS_MIN = 90
 /** As in the alert BlockraftBackupOld. */
 const BACKUP_SECONDS_MAX = 36 * 3600
@@ -31,17 +34,29 @@ export const gateway = new Promise((resolve) => { tellGateway = resolve })
 
 export async function watch () {
   const read = async (path) => (await send(path, { timeout: TIMEOUT_MS })).json()
+  let identified = null
+  let hasFailed = false
   // An owner may see nothing of the whole cluster.
   while (!isOwner()) {
     if (!document.hidden) {
       // A failure leaves a gap in the graphs, and the overview reports the cause.
       const sampled = read('/page/activity').then(recordActivity, () => {})
+      // The node's last diagnosis says more than a guess.
+      const slow = setTimeout(() => { if (!hasFailed) lost(SILENT) }, SLOW_MS)
       try {
         show(await read('/overview'))
-      } catch (error) {
-        if (error.status === 403) await identify().catch(() => {})
-        lost(error)
+        hasFailed = false
+        // The token's scope needs a quorum, which the overview must not wait for.
+        identified ??= identify().catch(() => { identified = null })
+      } catch (refused) {
+        // A tenant is always refused here, so what matters is why its own data can't be read.
+        const error = refused.status === 403 ? await identify().then(() => refused, (cause) => cause) : refused
+        hasFailed = true
+        lost(error.name === 'TimeoutError'
+          ? ['This node is responding too slowly.', 'Check its disk and its load, or open the page of another member.']
+          : [sentence(error.message), 'Retrying automatically.'])
       }
+      clearTimeout(slow)
       await sampled
       replace(byId('graphs'), graphs())
     }
@@ -80,9 +95,12 @@ function show (state) {
 
 const tile = (name, value, detail) => figure(name, element('span', {}, value, note(detail)))
 
-/** The node's text as a sentence, with the commands that it quotes as code. */
-const withCommands = (text) => text.replace(/^[a-z]+(?= )/, (word) => word[0].toUpperCase() + word.slice(1))
-  .split('`').map((part, at) => at % 2 ? element('code', {}, part) : part)
+const capitalized = (text) => text.replace(/^[a-z]+(?= )/, (word) => word[0].toUpperCase() + word.slice(1))
+
+const sentence = (text) => capitalized(text.trim()).replace(/(?<![.!?])$/, '.')
+
+/** The node's text with a capital letter, and with the commands that it quotes as code. */
+const withCommands = (text) => withCode(capitalized(text))
 
 function showVerdict ({ kind, title, symbol }, parts) {
   const mark = () => element('span', { className: 'symbol', ariaHidden: 'true' }, symbol)
@@ -93,11 +111,9 @@ function showVerdict ({ kind, title, symbol }, parts) {
   replace(byId('verdict'), [mark(), element('div', {}, element('h2', {}, title), ...parts)])
 }
 
-function lost (error) {
+function lost ([fact, advice]) {
   showVerdict(UNKNOWN, [element('p', {}, 'This node didn’t report the cluster’s state. Anything shown below is out of date.')])
-  replace(byId('problems'), [notice(error.name === 'TimeoutError'
-    ? ['This node is responding too slowly.', 'Check its disk and its load, or open the page of another member.']
-    : [error.message, 'Retrying automatically.'])])
+  replace(byId('problems'), [notice([fact, advice])])
 }
 
 /** A section exists only while the node tells facts for it. */

@@ -61,12 +61,57 @@ export const copyButton = (cid) => button('Copy CID', async ({ target }) => {
   setTimeout(() => { target.textContent = 'Copy CID' }, 2000)
 })
 
+/** A text with the commands that it quotes as code. A backtick in a command's quoted argument stays text. */
+export const withCode = (text) =>
+  text.split(/`((?:\\.|'[^']*'|[^`'\\])+)`/).map((part, at) => at % 2 ? element('code', {}, part) : part)
+
 /** A failure in words, with the advice of whoever failed. */
-export const failure = (error, again) =>
-  element('div', { className: 'notice', role: 'alert' }, element('p', {}, visible(error.message.trim())), again && button('Try again', again))
+export const failure = (error, again) => element('div', { className: 'notice', role: 'alert' },
+  element('p', {}, ...withCode(visible(error.message.trim()))), again && button('Try again', again))
+
+/** Shows a result at the bottom of the window, in every view, until the user dismisses it or starts another action. */
+export function showOutcome (content) {
+  const shown = element('div', { className: 'outcome finished' }, content, button('Dismiss', () => shown.remove()))
+  byId('outcomes').append(shown)
+  byId('outcomes').scrollTop = byId('outcomes').scrollHeight
+}
+
+export const showFailure = (error, again) => showOutcome(failure(error, again))
+
+export function clearOutcomes () {
+  for (const shown of byId('outcomes').querySelectorAll('.finished')) shown.remove()
+}
+
+/**
+ * Runs a user's action once, and returns whether it succeeded. The window shows `doing` meanwhile, and then the failure,
+ * or the text that `work` returns.
+ */
+export async function act (doing, work) {
+  clearOutcomes()
+  const pending = element('div', { className: 'outcome' }, element('p', {}, `${doing}…`), element('progress', { ariaLabel: doing }))
+  byId('outcomes').append(pending)
+  try {
+    const result = await work()
+    if (result) showOutcome(element('p', {}, result))
+    return true
+  } catch (error) {
+    showActionFailure(doing, error)
+    return false
+  } finally {
+    pending.remove()
+  }
+}
+
+/** A refusal for lack of a token is also told in the token dialog, which covers the page. */
+export function showActionFailure (doing, error, again) {
+  showFailure(new Error(`${doing} failed: ${error.message}`), again)
+  if (error.status !== 401) return
+  byId('token-refused').textContent = `${doing} was refused, and won’t be repeated after you sign in.`
+  byId('token-dialog').showModal()
+}
 
 /** A fact in bold, followed by advice. */
-export const notice = ([fact, ...advice]) => element('p', { className: 'notice' }, element('strong', {}, fact), ' ', ...advice)
+export const notice = ([fact, ...advice]) => element('p', { className: 'notice' }, element('strong', {}, ...withCode(fact)), ' ', ...advice)
 
 /** Bytes for people. */
 export function size (bytes) {
@@ -105,7 +150,20 @@ export function decoded (name) {
   }
 }
 
+/** The CID and the names below it. Only a URL has escapes, a query and a fragment. */
+export function pathOf (text) {
+  const segments = (path) => path.split('/').filter(Boolean)
+  const url = text.match(/^ipfs:\/\/([^?#]*)/) ??
+    text.match(/^(?:https?:\/\/)?(\w{40,})\.ipfs\.[^/?#]+([^?#]*)/) ??
+    // Without a scheme, a dot or a colon tells a host from a CID.
+    text.match(/^(?:https?:\/\/|[^/.:]*[.:])[^/]*\/ipfs\/([^?#]*)/)
+  return url ? segments(url.slice(1).join('')).map(decoded) : segments(text.replace(/^\/ipfs\//, ''))
+}
+
 export const isOwner = () => document.body.classList.contains('owned')
+
+/** The class of a control that the style sheet hides unless the token has `scope`. */
+export const needs = (scope) => `needs-${scope}`
 
 export const note = (text, kind = 'quiet') => text ? element('span', { className: `${kind} small block` }, text) : null
 

@@ -1,12 +1,13 @@
 // The browser of files: a folder in pages, with downloads. The address of the page holds the path.
 
-import { addressOf, button, byId, copyButton, count, decoded, element, failure, renew, short, size, visible } from './elements.js'
-import { pinButton } from './pins.js'
+import { act, addressOf, button, byId, copyButton, count, element, failure, pathOf, renew, short, size, visible } from './elements.js'
+import { pinState } from './pins.js'
 import { openLink, preview } from './preview.js'
 import { call, lines, save } from './server.js'
 
 const PAGE = 100
 const FOLDER = 1
+const FILE = 2
 const SYMLINK = 4
 
 /** The latest folder that was asked for: answers for others come too late. */
@@ -20,7 +21,7 @@ export async function showAddress () {
   } catch {
     path = []
   }
-  await show(path, 0)
+  await show(path, history.state?.offset ?? 0)
 }
 
 /** Opens what a user typed: a CID, a path, or the address of a gateway. */
@@ -28,16 +29,6 @@ export function openText (text) {
   const next = addressOf(pathOf(text.trim()))
   if (location.hash === next) showAddress()
   else location.hash = next
-}
-
-/** The CID and the names below it. Only a URL has escapes, a query and a fragment. */
-function pathOf (text) {
-  const segments = (path) => path.split('/').filter(Boolean)
-  const url = text.match(/^ipfs:\/\/([^?#]*)/) ??
-    text.match(/^(?:https?:\/\/)?(\w{40,})\.ipfs\.[^/?#]+([^?#]*)/) ??
-    // Without a scheme, a dot or a colon tells a host from a CID.
-    text.match(/^(?:https?:\/\/|[^/.:]*[.:])[^/]*\/ipfs\/([^?#]*)/)
-  return url ? segments(url.slice(1).join('')).map(decoded) : segments(text.replace(/^\/ipfs\//, ''))
 }
 
 async function show (path, offset) {
@@ -60,7 +51,7 @@ async function show (path, offset) {
     const isFile = entries.every((entry) => !entry.Name) && !offset && await hasBytes(cid)
     if (turn !== wanted) return
     byId('said').textContent = `${visible(short(path.at(-1)))}: ${isFile ? 'a file' : count(entries.length, 'entry', 'entries')}`
-    shown = [trail(path), actions(path, cid, isFile), isFile ? null : listing(path, entries, offset, more)]
+    shown = [trail(path), actions(path, cid, isFile, offset ? [] : entries), isFile ? null : listing(path, entries, offset, more)]
   } catch (error) {
     shown = [trail(path), failure(error, () => show(path, offset))]
   }
@@ -68,6 +59,12 @@ async function show (path, offset) {
   if (turn !== wanted) return
   renew(browser, ...shown)
   browser.ariaBusy = false
+}
+
+/** Shows another page of a directory. The history entry keeps the page, so that Back returns to it. */
+function turnTo (path, offset) {
+  history.replaceState({ offset }, '')
+  return show(path, offset)
 }
 
 /** A list without entries is a file or an empty folder. */
@@ -93,28 +90,26 @@ function trail (path) {
   return element('nav', { 'aria-label': 'Path' }, element('ol', { className: 'trail' }, ...steps))
 }
 
-function actions (path, cid, isFile) {
+function actions (path, cid, isFile, entries) {
   const name = path.at(-1)
+  // An uploaded file has a directory around it, which keeps its name.
+  const previewed = !isFile && entries.length === 1 && entries[0].Type === FILE ? [...path, entries[0].Name] : path
   return element('div', { className: 'actions' },
     element('code', { className: 'cid' }, cid),
     element('div', { className: 'row' },
       button('Preview', ({ target }) => {
-        target.closest('.actions').append(preview(path))
+        target.closest('.actions').append(preview(previewed))
         target.disabled = true
       }),
       openLink(path),
       isFile ? download('cat', path, name) : download('get', path, `${name}.tar`, 'Download as .tar'),
       copyButton(cid),
-      pinButton(cid)))
+      pinState(cid, path.length > 1 ? path[0] : null)))
 }
 
 const download = (what, path, name, text = 'Download', label = text) => button(text, async ({ target }) => {
   target.disabled = true
-  try {
-    await save(what, { arg: `/ipfs/${path.join('/')}` }, name)
-  } catch (error) {
-    byId('browser').prepend(failure(error))
-  }
+  await act(`Downloading ${visible(name)}`, () => save(what, { arg: `/ipfs/${path.join('/')}` }, name))
   target.disabled = false
 }, { ariaLabel: label })
 
@@ -140,8 +135,8 @@ function listing (path, entries, offset, more) {
     element('tbody', {}, ...rows))
   if (!offset && !more) return table
   const pages = element('nav', { className: 'row pages', 'aria-label': 'Directory pages' },
-    button('Previous', () => show(path, offset - PAGE), { disabled: !offset }),
+    button('Previous', () => turnTo(path, offset - PAGE), { disabled: !offset }),
     element('span', {}, `${(offset + 1).toLocaleString('en')} to ${(offset + entries.length).toLocaleString('en')}`),
-    button('Next', () => show(path, offset + PAGE), { disabled: !more }))
+    button('Next', () => turnTo(path, offset + PAGE), { disabled: !more }))
   return element('div', {}, table, pages)
 }

@@ -1,6 +1,6 @@
 // Usage against quota: of all owners for an operator, who can change quotas, and its own for an owner.
 
-import { badge, button, byId, element, failure, isOwner, note, renew, size, table, visible } from './elements.js'
+import { badge, button, byId, element, failure, isOwner, needs, note, renew, showActionFailure, size, table, visible } from './elements.js'
 import { send } from './server.js'
 
 const COLUMNS = ['Owner', 'Usage', 'Pins', 'Sharing', 'References', '']
@@ -34,7 +34,7 @@ const row = (owner, onChange) => [
   owner.pins.toLocaleString('en'),
   owner.may_share ? 'allowed' : '–',
   owner.references.length ? owner.references.map((name) => note(visible(name), '')) : '–',
-  button('Change quota', () => editQuota(owner, onChange), { ariaLabel: `Change the quota of ${visible(owner.name)}` })
+  button('Change quota', () => editQuota(owner, onChange), { className: needs('admin'), ariaLabel: `Change the quota of ${visible(owner.name)}` })
 ]
 
 /** The dialog stays open until the node has accepted the quota, so that a typing error can be corrected. */
@@ -46,16 +46,19 @@ function editQuota (owner, onChange) {
   byId('quota-cancel').onclick = () => dialog.close()
   input.form.onsubmit = async (event) => {
     event.preventDefault()
-    save.disabled = true
+    const quota = input.value.trim().toLowerCase()
+    Object.assign(save, { disabled: true, textContent: 'Saving…' })
     try {
-      const query = new URLSearchParams({ owner: owner.name, quota: input.value.trim().toLowerCase() })
+      if (/^\d+$/.test(quota) && Number(quota)) throw new Error(`Add a unit, such as ${quota}GiB, or ${quota}B if you mean bytes.`)
+      const query = new URLSearchParams({ owner: owner.name, quota })
       owner.quota = (await (await send(`/page/quota?${query}`, { method: 'PUT' })).json()).quota
       dialog.close()
       onChange()
     } catch (error) {
-      renew(dialog.open ? byId('quota-error') : byId('owner-list').appendChild(element('div')), failure(error))
+      if (dialog.open && error.status !== 401) renew(byId('quota-error'), failure(error))
+      else showActionFailure(`Changing the quota of ${visible(owner.name)}`, error)
     }
-    save.disabled = false
+    Object.assign(save, { disabled: false, textContent: 'Save' })
   }
   dialog.showModal()
 }
@@ -70,14 +73,15 @@ function usage ({ name, used, quota }) {
     element('progress', { className: kind, value: share, ariaLabel: `Quota used by ${visible(name)}` }))
 }
 
-/** Finds out whether the token is an owner's. */
+/** Finds out the token's scope, and whether it is an owner's. */
 export async function identify () {
-  const { owner } = await (await send('/page/pins')).json()
-  if (owner) showOwnUsage(owner)
+  showIdentity(await (await send('/page/pins')).json())
 }
 
-/** Also hides the views that the node refuses to an owner. */
-export function showOwnUsage (owner) {
+/** Takes a page of pins. Also hides the actions and views that the node would refuse. */
+export function showIdentity ({ owner, scope }) {
+  document.body.dataset.scope = scope
+  if (!owner) return
   byId('node-name').textContent = visible(owner.name)
   byId('own-usage').hidden = false
   renew(byId('own-usage'), usage(owner))

@@ -1,12 +1,12 @@
 // The entry of the page: starts its parts, and shows the view that the address names.
 
 import { watch } from './cluster.js'
-import { byId, decoded, failure, isOwner } from './elements.js'
+import { byId, decoded, isOwner, showFailure } from './elements.js'
 import { openText, showAddress } from './files.js'
 import { showFolders } from './names.js'
 import { showOwners } from './owners.js'
 import { acceptSearches, showPins } from './pins.js'
-import { reason, signOut, token } from './server.js'
+import { acceptTokens, reason } from './server.js'
 import { showSites } from './sites.js'
 import { showTokens } from './tokens.js'
 import { acceptUploads } from './upload.js'
@@ -38,6 +38,7 @@ function navigate () {
   VIEWS.get(view)(decoded(name))
 }
 
+acceptTokens()
 acceptUploads()
 acceptSearches()
 byId('open').addEventListener('submit', (event) => {
@@ -46,13 +47,11 @@ byId('open').addEventListener('submit', (event) => {
 })
 window.addEventListener('hashchange', navigate)
 document.addEventListener('owner-known', navigate)
-byId('sign-out').hidden = !token()
-byId('sign-out').addEventListener('click', signOut)
-document.addEventListener('pins-changed', showAddress)
+document.addEventListener('pins-changed', () => { if (!byId('files-view').hidden) showAddress() })
 // A download that failed at once leaves its reason in the frame; a saved one leaves nothing.
 byId('download').addEventListener('load', ({ target }) => {
   const text = target.contentDocument?.body?.textContent
-  if (text) byId('browser').prepend(failure(new Error(reason(0, text))))
+  if (text) showFailure(new Error(`The download failed: ${reason(0, text)}`))
 })
 watch()
 navigate()

@@ -8,6 +8,8 @@ import { call, token } from './server.js'
 
 const FILES_MAX = 64
 const BYTES_MAX = 4 << 20
+const BASE32 = 'abcdefghijklmnopqrstuvwxyz234567'
+const BASE58 = '123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz'
 
 /** A static rendering of a file, or of a directory's index.html. */
 export function preview ([root, ...names]) {
@@ -38,14 +40,29 @@ async function read (root, path) {
   return bytes
 }
 
-/** A link to the gateway, where scripts run but can't call the API. It names root and path, so that relative URLs work. */
-export function openLink (path) {
+/**
+ * A link to the gateway, where scripts run but can't call the API. A site's absolute links work only if its root is the root of
+ * a host: a subdomain of localhost, or the `host` that serves this version. Otherwise the path is left, for relative links.
+ */
+export function openLink ([root, ...names], host) {
   const link = element('a', { className: 'button', target: '_blank', rel: 'noopener noreferrer', hidden: true }, 'Open')
   gateway.then((address) => {
-    if (!address || token()) return
-    const url = new URL(`/ipfs/${path.map(encodeURIComponent).join('/')}`, address)
+    if (!address || token) return
+    const url = new URL(`/ipfs/${[root, ...names].map(encodeURIComponent).join('/')}`, address)
     if (['0.0.0.0', '[::]'].includes(url.hostname)) url.hostname = location.hostname
+    const label = url.protocol === 'http:' && ['localhost', '127.0.0.1', '[::1]'].includes(url.hostname) && labelOf(root)
+    const hostname = label ? `${label}.ipfs.localhost` : host
+    if (hostname) Object.assign(url, { hostname, pathname: names.map(encodeURIComponent).join('/') })
     Object.assign(link, { href: url.href, hidden: false })
   })
   return link
+}
+
+/** A CID as a part of a host name, which has at most 63 characters and no case; null if it doesn't fit. */
+function labelOf (cid) {
+  if (!/^Qm\w{44}$/.test(cid)) return /^[a-z\d]{1,63}$/.test(cid) ? cid : null
+  const multihash = [...cid].reduce((number, digit) => 58n * number + BigInt(BASE58.indexOf(digit)), 0n)
+  // Version 1 and the codec dag-pb precede the multihash's 34 bytes. Two zero bits fill the last of 58 digits.
+  const digits = (((0x0170n << 272n) | multihash) << 2n).toString(32).padStart(58, '0')
+  return `b${[...digits].map((digit) => BASE32[parseInt(digit, 32)]).join('')}`
 }

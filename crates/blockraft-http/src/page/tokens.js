@@ -1,7 +1,7 @@
 // The cluster's HTTP tokens, and their revocation. The node never sends a secret or its hash.
 
-import { badge, button, byId, confirmed, date, element, failure, renew, size, table, visible } from './elements.js'
-import { send } from './server.js'
+import { act, badge, button, byId, confirmed, date, element, failure, renew, size, table, visible } from './elements.js'
+import { send, signOut } from './server.js'
 
 const COLUMNS = ['Token', 'Scope', 'Owner', 'Token quota', 'Expires', '']
 
@@ -41,10 +41,11 @@ async function revoke (name, isCurrent) {
   byId('revoke-text').textContent = `Clients that use the token ${name} lose access, and their uploads stop. This can’t be undone.` +
     (isCurrent ? ' You are signed in with this token, so you will need another one.' : '')
   if (!await confirmed('revoke-dialog')) return
-  const outcome = await send(routeWith({ name }), { method: 'DELETE' }).then(
-    () => element('p', { className: 'done', role: 'status' }, `The token ${name} was revoked.`),
-    (error) => failure(new Error(`Revoking ${name} failed: ${error.message}`)))
-  await showTokens()
-  byId('token-list').prepend(outcome)
-  outcome.scrollIntoView({ block: 'nearest' })
+  const revoked = `The token ${name} was revoked.`
+  await act(`Revoking ${name}`, async () => {
+    await send(routeWith({ name }), { method: 'DELETE' })
+    if (isCurrent) return signOut(revoked)
+    await showTokens()
+    return revoked
+  })
 }

@@ -1,8 +1,12 @@
 // Uploads: dropped or chosen files go into one folder, which is pinned.
 
-import { addressOf, button, byId, copyButton, count, element, failure, size, visible } from './elements.js'
-import { showPins } from './pins.js'
-import { askForToken, authorization, command, reason } from './server.js'
+import {
+  addressOf, button, byId, clearOutcomes, copyButton, count, element, note, showActionFailure, showFailure, showOutcome, size, visible
+} from './elements.js'
+import { identify } from './owners.js'
+import { authorization, command, refusal } from './server.js'
+
+const EXAMPLES_MAX = 3
 
 /** Listens for dropped and chosen files. */
 export function acceptUploads () {
@@ -11,7 +15,7 @@ export function acceptUploads () {
     byId(input).addEventListener('change', ({ target }) => {
       const files = [...target.files].map((file) => ({ path: file.webkitRelativePath || file.name, file }))
       target.value = ''
-      upload(files)
+      upload(() => files)
     })
   }
   const drop = byId('drop')
@@ -19,22 +23,22 @@ export function acceptUploads () {
   for (const name of ['dragover', 'drop']) document.addEventListener(name, (event) => event.preventDefault())
   document.addEventListener('dragover', () => drop.classList.add('over'))
   for (const name of ['dragleave', 'drop']) document.addEventListener(name, () => drop.classList.remove('over'))
-  document.addEventListener('drop', async ({ dataTransfer }) => {
+  document.addEventListener('drop', ({ dataTransfer }) => {
     const entries = [...dataTransfer.items].map((item) => item.webkitGetAsEntry()).filter(Boolean)
-    if (!entries.length) return
+    if (!entries.length || document.querySelector('dialog[open]')) return
+    if (document.body.dataset.scope === 'read') return showFailure(new Error('Uploads need a token with the scope write.'))
     if (byId('files-view').hidden) location.hash = addressOf([])
-    begin('Reading the directory…')
-    try {
-      await upload((await Promise.all(entries.map((entry) => filesOf(entry, '')))).flat())
-    } catch (error) {
-      end(failure(error))
-    }
+    upload(async () => (await Promise.all(entries.map((entry) => filesOf(entry, '')))).flat())
   })
 }
+
+/** As in `blockraft add`: an entry is skipped if its name begins with a dot, unless the user chose it directly. */
+const isSkipped = (path) => !byId('with-hidden').checked && path.includes('/.')
 
 /** The files below a dropped entry, and its folders, which may be empty. */
 async function filesOf (entry, above) {
   const path = above + entry.name
+  if (isSkipped(path)) return [{ path }]
   if (entry.isFile) return [{ path, file: await new Promise((resolve, reject) => entry.file(resolve, reject)) }]
   const [reader, found] = [entry.createReader(), [{ path }]]
   for (;;) {
@@ -45,11 +49,33 @@ async function filesOf (entry, above) {
   }
 }
 
-let running = null
+let isRunning = false
 
-async function upload (files) {
-  if (running) return end(failure(new Error('Another upload is in progress. Wait for it to finish, or cancel it.')), 'goes on')
-  if (!files.length) return end(failure(new Error('The directory is empty, so there is nothing to upload.')))
+/** Uploads the entries that `list` finds. */
+async function upload (list) {
+  if (isRunning) return showFailure(new Error('Another upload is in progress. Wait for it to finish, or cancel it.'))
+  isRunning = true
+  clearOutcomes()
+  byId('uploaded').replaceChildren()
+  byId('progress').hidden = false
+  showProgress('Reading the files…')
+  const address = location.hash
+  try {
+    done(await store(await list()), address)
+  } catch (error) {
+    if (error.name === 'AbortError') showOutcome(element('p', {}, error.message))
+    else showActionFailure('The upload', error, error.status === 401 ? undefined : () => upload(list))
+  }
+  byId('progress').hidden = true
+  isRunning = false
+}
+
+async function store (entries) {
+  const files = entries.filter(({ path }) => !isSkipped(path))
+  // A hidden directory counts once.
+  const skipped = [...new Set(entries.filter(({ path }) => isSkipped(path)).map(({ path }) => path.match(/^.*?\/\.[^/]*/s)[0]))]
+  if (skipped.length && !files.some(({ file }) => file)) throw new Error('The directory has only hidden files. Include them, and try again.')
+  if (!files.length) throw new Error('The directory is empty, so there is nothing to upload.')
   const form = new FormData()
   for (const { path, file } of files) {
     const type = file ? 'application/octet-stream' : 'application/x-directory'
@@ -62,14 +88,9 @@ async function upload (files) {
   const name = roots.size === 1 ? [...roots][0] : `${[...roots][0]} and others`
   const query = { pin: true, 'pin-name': short(name), 'cid-version': 1, 'wrap-with-directory': !isFolder }
   const some = count(files.filter(({ file }) => file).length, 'file')
-  begin(`Uploading ${some}…`)
-  try {
-    const text = await post(command('add', query), form, some)
-    const added = text.trim().split('\n').map((line) => JSON.parse(line))
-    done(added.at(-1).Hash, name, some)
-  } catch (error) {
-    end(failure(error, error.name === 'AbortError' ? undefined : () => upload(files)))
-  }
+  const text = await post(command('add', query), form, some, name)
+  const cid = JSON.parse(text.trim().split('\n').at(-1)).Hash
+  return { path: roots.size === 1 && !isFolder ? [cid, name] : [cid], name, some, skipped }
 }
 
 /** As much of a name as a pin can have. */
@@ -79,52 +100,48 @@ function short (name) {
 }
 
 /** Sends a form. Only this old interface tells how much has been sent. */
-function post (address, form, some) {
+function post (address, form, some, name) {
   return new Promise((resolve, reject) => {
     const request = new XMLHttpRequest()
-    running = request
+    const cancel = () => request.abort()
     request.open('POST', address)
-    for (const [name, value] of Object.entries(authorization())) request.setRequestHeader(name, value)
+    for (const [header, value] of Object.entries(authorization)) request.setRequestHeader(header, value)
+    showProgress(`Uploading ${some}…`, null, cancel)
     request.upload.onprogress = ({ loaded, total }) => {
-      byId('progress-bar').value = loaded / total
-      byId('progress-text').textContent = loaded < total
-        ? `Uploading ${some}: ${size(loaded)} of ${size(total)}`
-        : `Storing ${some} on a majority of the members…`
+      if (loaded < total) showProgress(`Uploading ${some}: ${size(loaded)} of ${size(total)}`, loaded / total, cancel)
+      // The node may pin what it has received even if the connection closes, so it is too late to cancel.
+      else showProgress(`Storing ${some} on a majority of the members…`)
     }
-    request.onload = async () => {
-      running = null
-      if (request.status === 200) resolve(request.responseText)
-      else if (request.status === 401 && await askForToken()) post(address, form, some).then(resolve, reject)
-      else reject(new Error(reason(request.status, request.responseText)))
-    }
-    const stop = (name, text) => () => {
-      running = null
-      reject(Object.assign(new Error(text), { name }))
-    }
-    request.onerror = stop('Error', 'The connection was lost during the upload. It is safe to retry: existing blocks aren’t stored twice.')
-    request.onabort = stop('AbortError', 'The upload was cancelled, and nothing was pinned.')
+    request.onload = () => request.status === 200 ? resolve(request.responseText) : reject(refusal(request.status, request.responseText))
+    request.onerror = () => reject(new Error('The connection was lost. It is safe to retry: existing blocks aren’t stored twice.'))
+    // The browser reports progress with a delay, so the last bytes may have left.
+    request.onabort = () => reject(new DOMException(`The upload was cancelled. If it was just finishing, look for ${visible(name)} in Pins.`, 'AbortError'))
     request.send(form)
   })
 }
 
-function begin (text) {
-  byId('uploaded').replaceChildren()
-  byId('progress').hidden = false
-  byId('progress-bar').removeAttribute('value')
+/** Without a `share`, the bar only shows activity. */
+function showProgress (text, share = null, cancel = null) {
   byId('progress-text').textContent = text
-  byId('cancel').onclick = () => running?.abort()
+  if (share == null) byId('progress-bar').removeAttribute('value')
+  else byId('progress-bar').value = share
+  Object.assign(byId('cancel'), { onclick: cancel, disabled: !cancel })
 }
 
-function end (result, other = null) {
-  byId('progress').hidden = other === null
-  byId('uploaded').replaceChildren(result)
-}
-
-function done (cid, name, some) {
-  end(element('div', { className: 'done' },
+/** Opens the upload, unless the user has left `address` or is answering a dialog. */
+function done ({ path, name, some, skipped }, address) {
+  const examples = skipped.slice(0, EXAMPLES_MAX).map(visible).join(', ') + (skipped.length > EXAMPLES_MAX ? ', …' : '')
+  byId('uploaded').replaceChildren(element('div', { className: 'done' },
     element('p', {}, element('strong', {}, 'Stored and pinned. '), `${visible(name)}, ${some}:`),
-    element('code', { className: 'cid', id: 'uploaded-cid' }, cid),
-    element('div', { className: 'row' }, copyButton(cid), button('Hide', () => byId('uploaded').replaceChildren()))))
-  location.hash = addressOf([cid])
-  showPins()
+    element('code', { className: 'cid', id: 'uploaded-cid' }, path[0]),
+    note(skipped.length && `Skipped ${count(skipped.length, 'hidden entry', 'hidden entries')}: ${examples}`),
+    element('div', { className: 'row' }, copyButton(path[0]), button('Hide', () => byId('uploaded').replaceChildren()))))
+  if (location.hash !== address || document.querySelector('dialog[open]')) {
+    showOutcome(element('p', {}, 'Uploaded ', element('a', { href: addressOf(path) }, visible(name)), '.'))
+  } else if (address === addressOf(path)) {
+    document.dispatchEvent(new Event('pins-changed'))
+  } else {
+    location.hash = addressOf(path)
+  }
+  identify().catch(() => {})
 }

@@ -8,6 +8,7 @@ use std::time::Duration;
 use anyhow::Result;
 use clap::Args;
 use xtask::live::members::Members;
+use xtask::live::programs::Programs;
 
 use crate::clients::browser::Browser;
 use crate::clients::rpc::Rpc;
@@ -30,20 +31,23 @@ pub(crate) struct Page {
 
 impl Page {
     /// Prepares the cluster, and returns the script without its arguments.
-    pub(crate) fn script(&self, members: &Members, browser: &Browser, folder: &Path) -> Result<Command> {
+    pub(crate) fn script(
+        &self,
+        programs: &Programs,
+        members: &Members,
+        browser: &Browser,
+        folder: &Path,
+    ) -> Result<Command> {
         let run = |line: &str| members.blockraft(line.split(' '));
         run("ref set www bafkqaaa")?;
         let note = folder.join("kept.txt");
         fs::write(&note, "kept")?;
         members.blockraft(["add", "--ref", "kept-site", "--keep", "1", &note.to_string_lossy()])?;
-        let token = run("token add page --owner ann --scope pin --quota 1MiB")?;
-        run("token add spare --scope read")?;
         run("ref keep www 3")?;
         run("config set http_sites www.localhost=www")?;
-        run("owner set ann --ref ann-site")?;
         members.blockraft(["backup", "create", &folder.join("page-backups").to_string_lossy()])?;
-        let mut command = browser.script("page.js");
-        command.env("OWNER_TOKEN", token.trim()).env("PINS", self.pins.to_string());
+        let mut command = token_script(programs, members, browser)?;
+        command.env("PINS", self.pins.to_string());
         if let Some(picture) = &self.picture {
             for (owner, name, life, lines) in [("alice", "photos", "never", 400_000), ("ci", "nightly", "30d", 90_000)]
             {
@@ -57,8 +61,19 @@ impl Page {
         Ok(command)
     }
 
-    /// The time for setting the pins. Each step in the browser has a limit of its own, which doesn't grow.
-    pub(crate) fn filling_time_max(&self) -> Duration {
-        Duration::from_millis(60) * self.pins
+    /// The script's time limit. Each step in the browser has a limit of its own, which doesn't grow.
+    pub(crate) fn time_max(&self) -> Duration {
+        TIME_MAX + Duration::from_millis(60) * self.pins
     }
 }
+
+/// The script, with what its steps with tokens need. It creates the tokens itself, since the first one closes loopback.
+fn token_script(programs: &Programs, members: &Members, browser: &Browser) -> Result<Command> {
+    members.blockraft("owner set ann --quota 1MiB --ref ann-site".split(' '))?;
+    let mut command = browser.script("page.js");
+    command.env("BLOCKRAFT", &programs.blockraft).env("BLOCKRAFT_CLIENT", members.folder().join("client"));
+    Ok(command)
+}
+
+/// Without the time for setting the pins.
+const TIME_MAX: Duration = Duration::from_secs(360);
