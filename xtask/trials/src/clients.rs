@@ -205,14 +205,20 @@ impl Clients {
                 play(members, &kit, &lineup, folder, rows)?;
                 watch(programs, members, &lineup, &self.page, workspace, folder, rows)
             })
-        })
+        })?;
+        if let Some(browser) = &lineup.browser {
+            rows.extend(page::behind_nginx(workspace, programs, browser, &folder.join("https"))?);
+        }
+        Ok(())
     }
 
     fn run_page(&self, workspace: &Workspace, programs: &Programs, folder: &Path, rows: &mut Vec<Row>) -> Result<()> {
         let browser = Browser::install(workspace, &folder.join("browser"))?;
         with_cluster(programs, folder, |members| {
             use_page(programs, members, &browser, &self.page, folder).map(|row| rows.push(row))
-        })
+        })?;
+        rows.extend(page::behind_nginx(workspace, programs, &browser, &folder.join("https"))?);
+        Ok(())
     }
 
     fn run_kubo(&self, workspace: &Workspace, programs: &Programs, folder: &Path, rows: &mut Vec<Row>) -> Result<()> {

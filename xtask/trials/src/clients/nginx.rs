@@ -18,7 +18,7 @@ use crate::clients::kubo::{Kubo, output};
 /// The configuration that the manual shows.
 pub(crate) struct Manual {
     /// The node's settings, without its addresses.
-    settings: String,
+    pub(crate) settings: String,
     /// The `location` block, which passes requests to [`MANUAL_API`].
     pub(crate) location: String,
 }

@@ -8,10 +8,17 @@ use std::time::Duration;
 use anyhow::Result;
 use clap::Args;
 use xtask::live::members::Members;
+use xtask::live::ports::free_addresses;
 use xtask::live::programs::Programs;
+use xtask::live::tls;
+use xtask::workspace::Workspace;
 
 use crate::clients::browser::Browser;
+use crate::clients::lineup::or_skip;
+use crate::clients::nginx::{self, MANUAL_API, Manual};
+use crate::clients::row::Row;
 use crate::clients::rpc::Rpc;
+use crate::clients::{script, stage, tools};
 
 #[derive(Debug, Args)]
 pub(crate) struct Page {
@@ -65,6 +72,33 @@ impl Page {
     pub(crate) fn time_max(&self) -> Duration {
         TIME_MAX + Duration::from_millis(60) * self.pins
     }
+}
+
+/// Runs the script's steps with tokens over HTTPS, against a new cluster in `folder` behind the manual's nginx. `None` without
+/// nginx.
+pub(crate) fn behind_nginx(
+    workspace: &Workspace,
+    programs: &Programs,
+    browser: &Browser,
+    folder: &Path,
+) -> Result<Option<Row>> {
+    let program = stage::timed("installing nginx", tools::nginx);
+    let Some(program) = or_skip(program, "the web console test over HTTPS")? else { return Ok(None) };
+    let manual = Manual::read(workspace)?;
+    let members = Members::open(programs, folder, &manual.settings)?;
+    tls::write_certificate(folder)?;
+    // `start` waits for a plain address, which the server has beside the secure one.
+    let addresses = free_addresses(2)?;
+    let (plain, secure) = (&addresses[..1], addresses[1]);
+    let location = manual.location.replace(MANUAL_API, &members.api(0)?);
+    let server = format!("listen {secure} ssl; ssl_certificate tls.crt; ssl_certificate_key tls.key; {location}");
+    let _nginx = nginx::start(&program, folder, "", plain, &[server])?;
+
+    let mut command = token_script(programs, &members, browser)?;
+    command.env("NODE_EXTRA_CA_CERTS", folder.join("tls.crt"));
+    command.arg(format!("https://{secure}")).arg(&browser.chromium).arg(folder.join("page"));
+    let ended = script::run(command, TIME_MAX, |_| {})?;
+    Ok(Some(Row { scenario: "web page over HTTPS, behind nginx", client: "Chromium", place: 0, ended }))
 }
 
 /// The script, with what its steps with tokens need. It creates the tokens itself, since the first one closes loopback.
