@@ -8,6 +8,7 @@ spec:
   serviceName: blockraft-members
   # No member is ready before the others run.
   podManagementPolicy: Parallel
+  # With Parallel, Kubernetes may ignore this in a rolling update. docs/setup/containers.md uses `partition` instead.
   minReadySeconds: 10
   selector:
     matchLabels: { app.kubernetes.io/name: blockraft }

@@ -94,7 +94,7 @@ async fn a_member_that_catches_up_by_a_snapshot_keeps_what_pins_hold_and_the_ref
     let root = put_star(node, 500).await;
     let pin = open(node, root).await.expect("opened");
     assert!(matches!(node.advance_pin(pin, PATIENCE).await, Ok(PinProgress::Complete { .. })));
-    let (name, target) = (Label::new("latest").expect("short"), Target(Cid::v1(root.codec, root.multihash)));
+    let (name, target) = (Label::new("latest").expect("short"), Target(Cid::v1(Codec::RAW, leaf(8).multihash)));
     let change = ReferenceChange { name: name.clone(), expected: None, target: Some(target.clone()) };
     node.change_reference(change).await.expect("set");
     for number in 1_000..1_100 {

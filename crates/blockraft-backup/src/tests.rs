@@ -10,6 +10,7 @@ mod intact;
 mod interruptions;
 mod losses;
 mod mutated;
+mod recheck;
 mod requests;
 mod retention;
 mod runs;

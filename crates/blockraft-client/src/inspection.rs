@@ -101,19 +101,6 @@ impl Client {
         audit_in(self.inspect(node, Inspection::Audit(None), self.pool.options.connect_time_max).await?)
     }
 
-    /// Whether programs on the machine of a member that is up need no HTTP token.
-    #[doc(hidden)]
-    pub async fn may_trust_loopback(&self) -> bool {
-        for (member, _) in self.status_all().await.into_iter().filter(|(_, status)| status.is_ok()) {
-            let answer =
-                self.inspect(member.node, Inspection::TrustsLoopback, self.pool.options.connect_time_max).await;
-            if matches!(answer, Ok(InspectionAnswer::TrustsLoopback(true))) {
-                return true;
-            }
-        }
-        false
-    }
-
     /// Whether the latest value of a cluster-wide setting is in force at one node.
     ///
     /// # Errors

@@ -78,6 +78,7 @@ error_kinds! {
         Self::Failed { .. } => Failed,
     }
     ChangeMembersError {
+        Self::LastCopy { .. } => Failed,
         Self::Unavailable(error) => error.kind(),
         Self::Unknown { .. } => Unknown,
         Self::Refused { reason, .. } => refusal_kind(*reason),

@@ -28,6 +28,7 @@ mod observation;
 mod problem;
 mod quorum;
 mod ready;
+mod removal;
 mod verdict;
 
 #[doc(hidden)]
@@ -41,6 +42,8 @@ pub use next_step::NextStep;
 pub use observation::{ClockOffset, NoReport, Observation, Observations};
 pub use problem::{Problem, ProblemKind};
 pub use ready::ReadyFacts;
+#[doc(hidden)]
+pub use removal::{RemovalVerdict, can_remove, furthest_applied};
 pub use verdict::{State, Verdict};
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use core::fmt;
 
+use blockraft_input::shell::ShellCommand;
 use blockraft_types::NodeId;
 use blockraft_wire::client::{CatalogAlarm, GroupStatus};
 
@@ -94,6 +95,8 @@ pub enum NextStep {
     RecoverWithout(Vec<NodeId>),
     /// Rename one of the IPNS keys that have the same name.
     RenameKey,
+    /// Help a member that hasn't replaced its damaged copy of an IPNS key.
+    RepairKey,
     /// Wipe the nodes of a second cluster, and add them to the original one.
     Rejoin {
         /// The nodes that have fenced themselves.
@@ -236,10 +239,10 @@ impl NextStep {
             }
             Self::Admit { node, address } => write!(
                 f,
-                "If the volume of {} is lost, run `blockraft members admit {}`; otherwise restart it with \
+                "If the volume of {} is lost, run `{}`; otherwise restart it with \
                  that volume",
                 label(node),
-                address.as_deref().unwrap_or("HOST:PORT")
+                ShellCommand::new("blockraft members admit").operand(address.as_deref().unwrap_or("HOST:PORT"))
             ),
             Self::CheckDisk(node) => write!(
                 f,
@@ -289,6 +292,10 @@ impl NextStep {
                  To give the key up, run `blockraft name unpublish --key IPNS_NAME` if it is published, and \
                  `blockraft key rm IPNS_NAME`",
             ),
+            Self::RepairKey => f.write_str(
+                "The member fetches an intact copy within seconds. If this persists, look for `swarm_trouble` in its \
+                 log, and check the disk and the permissions of the files in its directory swarm/keys",
+            ),
             Self::RenameKey => f.write_str(
                 "Compare the keys with `blockraft key list`, and run `blockraft key rename NAME NEW_NAME --of MEMBER`",
             ),
@@ -302,11 +309,11 @@ impl NextStep {
             Self::ReplaceDisk { node, address } => write!(
                 f,
                 "The forced recovery of {} was undone, so never run it on its old disk: stop it, and wipe that disk. \
-                 Then start it on an empty volume, and run `blockraft members admit {}`; in a cluster created by \
+                 Then start it on an empty volume, and run `{}`; in a cluster created by \
                  `init`, run `blockraft members remove {node}`, and add a new member as described in \
                  `blockraft members --help`",
                 label(node),
-                address.as_deref().unwrap_or("HOST:PORT")
+                ShellCommand::new("blockraft members admit").operand(address.as_deref().unwrap_or("HOST:PORT"))
             ),
             Self::Rejoin { nodes, by } => write!(
                 f,

@@ -5,4 +5,5 @@ mod cluster;
 mod keys;
 mod names;
 mod ready;
+mod removal;
 mod verdict;

@@ -6,7 +6,7 @@ use blockraft_types::{NodeId, Role};
 use blockraft_wire::client::GroupStatus;
 
 use crate::diagnosis::{misses_packed_blocks, problems};
-use crate::keys::{conflicting_key_name, first_and_count, keyless_names};
+use crate::keys::{conflicting_key_name, damaged_copies, first_and_count, keyless_names};
 use crate::names::Names;
 use crate::next_step::NextStep;
 use crate::observation::Observations;
@@ -29,6 +29,8 @@ pub struct Verdict {
     keyless: Vec<String>,
     /// A name that several IPNS keys have.
     key_conflict: Option<String>,
+    /// The members with a damaged copy of an IPNS key, and its IPNS name.
+    damaged_keys: Vec<(NodeId, String)>,
     leader: Option<NodeId>,
     members: usize,
     names: Names,
@@ -74,10 +76,15 @@ impl Verdict {
         }
         problems.sort_by_key(|problem| problem.kind.rank());
         let keyless = view.map(|view| keyless_names(seen, view)).unwrap_or_default();
+        let damaged_keys = view.map(|view| damaged_copies(seen, view, &keyless)).unwrap_or_default();
         let key_conflict = view.and_then(|view| conflicting_key_name(seen, view));
         let state = match leader {
             None => State::NoQuorum,
-            Some(_) if problems.is_empty() && keyless.is_empty() && key_conflict.is_none() => State::Healthy,
+            Some(_)
+                if problems.is_empty() && keyless.is_empty() && key_conflict.is_none() && damaged_keys.is_empty() =>
+            {
+                State::Healthy
+            }
             Some(_) => State::Degraded,
         };
         let step = NextStep::after_split(seen)
@@ -86,6 +93,7 @@ impl Verdict {
         let step = match step {
             // Names expire, while an adoption can wait.
             None | Some(NextStep::AdoptBucket) if !keyless.is_empty() => Some(NextStep::ImportKeys),
+            None if !damaged_keys.is_empty() => Some(NextStep::RepairKey),
             None if key_conflict.is_some() => Some(NextStep::RenameKey),
             // Waiting for a healthy cluster would only time out.
             Some(NextStep::AwaitHealth) if !keyless.is_empty() || key_conflict.is_some() => Some(NextStep::CheckAgain),
@@ -98,6 +106,7 @@ impl Verdict {
             step,
             keyless,
             key_conflict,
+            damaged_keys,
             problems,
             leader,
             members: view.map_or(0, |view| view.members.len()),
@@ -120,7 +129,7 @@ impl Verdict {
     }
 
     /// The text of everything that is wrong, with the affected node: the [`problems`](Self::problems), then IPNS names
-    /// without a key, and a name of several keys.
+    /// without a key, a name of several keys, and damaged key files.
     #[doc(hidden)]
     #[must_use]
     pub fn findings(&self) -> Vec<(Option<NodeId>, String)> {
@@ -131,6 +140,10 @@ impl Verdict {
             .iter()
             .map(|it| (it.node, it.describe(&self.names)))
             .chain(keyless.into_iter().chain(conflict).map(|text| (None, text)))
+            .chain(self.damaged_keys.iter().map(|(node, id)| {
+                let member = self.names.label(*node);
+                (Some(*node), format!("{member} has a damaged or unreadable key file for the IPNS name {id}"))
+            }))
             .collect()
     }
 

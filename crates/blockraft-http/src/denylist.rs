@@ -1,4 +1,4 @@
-//! Content that the gateway refuses to serve, as lists in the compact denylist format of IPFS tell.
+//! Content that the gateway and the RPC refuse to serve, from lists in the compact denylist format of IPFS.
 //!
 //! - An identity CID denies every URL that resolves to it, but not a larger file or CAR file that contains it.
 //! - A legacy hash, `//HEX`, is matched with the codecs raw, dag-pb, dag-cbor, dag-json, dag-jose, cbor and json.

@@ -45,6 +45,7 @@ mod pinning;
 mod position;
 mod quorum_failure;
 mod read_ahead;
+mod read_filter;
 mod references;
 mod response_timeouts;
 mod routing;

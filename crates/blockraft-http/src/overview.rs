@@ -14,6 +14,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Extension, Router};
 use blockraft_catalog::Label;
+use blockraft_catalog::Reserved;
 use blockraft_catalog::dump::LAST_BACKUP;
 use blockraft_health::{Observations, Verdict, catalog_fault};
 use blockraft_node::{Consistency, Node, Reserve, Status, StoreStatus};
@@ -73,6 +74,7 @@ async fn overview(State(served): State<Arc<Served>>, Extension(caller): Extensio
     });
     body["health"] = health::describe(&seen, &served.member_names.borrow().clone().into_iter().collect());
     body["pin_expiry_paused"] = json!(matches!(is_expiry_paused, Ok(Ok(true))));
+    body["backup_lacks_keys"] = json!(backup_lacks_keys(node, time_max).await);
     body["catalog_alarm"] = json!(catalog_fault(&seen));
     if let Some(bucket) = bucket::describe(&node.bucket_status(), &caller) {
         body["bucket"] = bucket;
@@ -91,6 +93,12 @@ pub(crate) fn has_spare_voter(node: &Node, verdict: &Verdict) -> Option<bool> {
         Reserve::Enough => 0 < verdict.tolerates,
         Reserve::Short { .. } => false,
     })
+}
+
+/// Whether the last backup left IPNS or peer keys out.
+async fn backup_lacks_keys(node: &Node, time_max: Duration) -> bool {
+    let Ok(label) = Label::new(Reserved::BackupLacksKeys.prefix()) else { return false };
+    matches!(timeout(time_max, node.reference(label, Consistency::Local)).await, Ok(Ok(read)) if read.value.is_some())
 }
 
 /// The time of the last backup, in seconds since 1970.

@@ -49,7 +49,7 @@ pub struct HttpConfig {
     pub trusted_proxies: Vec<TrustedProxy>,
     /// How long a connection stays open after a response. It should be longer than a load balancer's idle timeout.
     pub idle_timeout: Duration,
-    /// Blocks and paths without service by the gateway, until [`Server::denylist`](crate::Server::denylist) replaces them.
+    /// Content that the gateway and the RPC refuse, until [`Server::denylist`](crate::Server::denylist) replaces them.
     pub denylist: Denylist,
     /// The certificate for addresses that other machines can reach.
     pub tls: Option<Tls>,

@@ -154,7 +154,7 @@ impl Server {
         self.gateway.as_ref()?.socket.local_addr().ok()
     }
 
-    /// The gateway's denylist, which can be replaced while the server runs.
+    /// The denylist of the gateway and the RPC, which can be replaced while the server runs.
     #[must_use]
     pub fn denylist(&self) -> ActiveDenylist {
         self.served.denylist.clone()

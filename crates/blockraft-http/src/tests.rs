@@ -17,6 +17,7 @@ mod drain;
 mod fairness;
 pub(crate) mod fake_swarm;
 mod fetching;
+mod first_token;
 mod hosts;
 mod load_balancers;
 mod machine;
@@ -37,6 +38,7 @@ mod proxies;
 mod quota;
 mod redirects;
 mod routing;
+mod rpc_denylist;
 pub(crate) mod secure;
 #[path = "../../../tests/src/settle.rs"]
 #[allow(dead_code, unreachable_pub, reason = "shared with the cluster tests")]

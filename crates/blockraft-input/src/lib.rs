@@ -6,6 +6,7 @@
 pub mod date;
 pub mod duration;
 mod error;
+pub mod shell;
 pub mod shown;
 pub mod size;
 pub mod text;

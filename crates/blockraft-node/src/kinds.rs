@@ -9,13 +9,13 @@ use blockraft_blocks::error_kind::ErrorKind::{
 use blockraft_blocks::error_kind::first_kind;
 use blockraft_blocks::error_kinds;
 use blockraft_member::write_error::{Obstacle, WriteError};
-use blockraft_peers::MembersError;
 
 use crate::charge_error::ChargeError;
 use crate::cold::admin::BucketError;
 use crate::folders::root::FoldersError;
 use crate::gc::import::ImportError;
 use crate::gc::sweep::CollectError;
+use crate::members_error::MembersError;
 use crate::owners::OwnerError;
 use crate::pins::graph::{LinkError, PinError};
 use crate::pins::order::OrderError;
@@ -49,9 +49,10 @@ impl SwarmErrorKind {
 const fn members_kind(error: &MembersError) -> ErrorKind {
     match error {
         MembersError::Refused(_) => Invalid,
+        MembersError::LastCopy { .. } | MembersError::CopiesUnconfirmed { .. } => Failed,
         MembersError::Stopping => Stopped,
         // A change that has begun continues by itself.
-        _ => Unknown,
+        MembersError::NotYet { .. } => Unknown,
     }
 }
 

@@ -1,6 +1,7 @@
 //! The owners of pins: their rights and their usage.
 
 use blockraft_catalog::{GraphOutcome, Owner, OwnerChange, OwnerRecord, OwnerUpdate, PinPage, RequestCommand};
+use blockraft_input::shell::ShellCommand;
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
 use blockraft_types::{Position, Turn};
@@ -25,7 +26,7 @@ pub enum OwnerError {
     )]
     InUse,
     /// The token with this name would act for a later owner of the same name.
-    #[error("a token still names this owner: run `blockraft token rm {0}`")]
+    #[error("a token still names this owner: run `{}`", ShellCommand::new("blockraft token rm").operand(.0))]
     HasToken(String),
     /// The rights break a rule.
     #[error(

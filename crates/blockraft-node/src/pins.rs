@@ -17,6 +17,7 @@ pub(crate) mod orders;
 pub(crate) mod pin_info;
 pub(crate) mod pin_set;
 pub(crate) mod placing;
+pub(crate) mod reference_holds;
 pub(crate) mod reference_times;
 pub(crate) mod references;
 pub(crate) mod replacing;

@@ -341,12 +341,6 @@ impl Wiring {
         let lag = watch_lag(driver.clone(), self.rows.clone(), exchange.clone());
         let leases = Arc::new(Leases::new(limits.import_lease));
         let abandoned = watch_imports(driver.clone(), writer.clone(), self.rows.clone(), Arc::clone(&leases));
-        let collector = Collector {
-            collection: Arc::clone(&collection),
-            driver: driver.clone(),
-            reader: reader.clone(),
-            writer: writer.clone(),
-        };
         let batch_limits = write_batch::limits(&limits);
         // Not among the tasks that are aborted: this task ends with the writer, after answering the waiting commands.
         let batches = batch_commands(commands, Arc::clone(&proposer), batch_limits, distance, writer.closing.clone());
@@ -367,7 +361,6 @@ impl Wiring {
         tasks.spawn("replication lag", lag);
         tasks.spawn("disk stall", reader.disk_stall.clone().watch(exchange.clone()));
         tasks.spawn("import expiry", abandoned);
-        tasks.spawn("collection", collector.run());
         tasks.spawn("scrub", scrub(Arc::clone(&copies)));
         tasks.spawn("renewals", renew_blocks(renewed, writer.clone()));
         let (memberships, transport) = (driver.memberships(), Arc::clone(&self.transport));
@@ -420,6 +413,7 @@ impl Wiring {
         let shared = Arc::new(shared);
         shared.tasks.spawn_finite("audit", audit(&shared, work_token));
         shared.tasks.spawn("clocks", Arc::clone(&shared.reader.clock).run());
+        shared.tasks.spawn("collection", Collector::of(&shared).run());
         shared.tasks.spawn("pins", keep_pins(Arc::downgrade(&shared)));
         shared.tasks.spawn_finite("reports", serve_reports(Arc::downgrade(&shared), report_requests));
         Node { shared }

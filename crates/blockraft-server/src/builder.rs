@@ -417,11 +417,7 @@ impl ServerBuilder {
             let http = http.or_kind(ErrorKind::Network)?;
             (supervisor.http, supervisor.http_drain) = (http.threads, http.drain);
             supervisor.tasks.spawn("member names", name_records::keep(node.clone(), path.clone(), http.names));
-            let private_gateway = http.gateway.filter(|_| !beside.http_public_reads && !beside.http_public_shared);
-            let trusts_loopback = !beside.http_tokens_on_loopback
-                && http.api.into_iter().chain(private_gateway).any(|address| address.ip().is_loopback());
-            supervisor.service.set_trusts_loopback(trusts_loopback);
-            listeners.send_replace(Listeners { lacks_gateway: http.gateway.is_none(), trusts_loopback });
+            listeners.send_replace(Listeners { lacks_gateway: http.gateway.is_none() });
             Ok((http.api, http.gateway))
         };
         let listening: Result<_, ServerError> = listening.await;

@@ -1,4 +1,4 @@
-//! The file with the denylist of gateway and swarm, which is read again when it changes.
+//! The file with the denylist of the gateway, the RPC and the swarm, which is read again when it changes.
 
 use core::time::Duration;
 use std::fs;

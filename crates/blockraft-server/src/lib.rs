@@ -83,6 +83,7 @@ mod expiry_pause;
 mod file_access;
 mod folders;
 mod formation;
+mod history;
 mod http_server;
 mod location;
 mod open_files;

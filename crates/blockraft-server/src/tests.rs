@@ -10,6 +10,7 @@ mod custom_stores;
 mod custom_transport;
 mod damages;
 mod drain;
+mod histories;
 mod lifecycle;
 mod losses;
 pub(crate) mod mutated;

@@ -3,7 +3,6 @@
 use core::net::SocketAddr;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 use std::time::Instant;
 
 use blockraft_node::Node;
@@ -19,7 +18,6 @@ pub(crate) struct Served {
     pub(crate) about: Arc<About>,
     pub(crate) names: Names,
     pub(crate) read_failures: Arc<ReadFailures>,
-    pub(crate) trusts_loopback: Arc<AtomicBool>,
 }
 
 /// Facts about a node, for its clients, that the node itself doesn't know.

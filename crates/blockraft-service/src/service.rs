@@ -48,21 +48,9 @@ impl Service {
     #[must_use]
     pub fn new(node: Node, about: About) -> Self {
         let room = Arc::new(AnswerRoom::new(node.memory_budget().clone()));
-        let served = Served {
-            node,
-            about: Arc::new(about),
-            names: Names::default(),
-            read_failures: Arc::default(),
-            trusts_loopback: Arc::default(),
-        };
+        let served = Served { node, about: Arc::new(about), names: Names::default(), read_failures: Arc::default() };
         let requests = Arc::new(Semaphore::new(REQUESTS_MAX));
         Self { served, requests, is_finishing: Arc::default(), room }
-    }
-
-    /// Sets whether local programs get HTTP access without a token. The service only tells its clients.
-    #[doc(hidden)]
-    pub fn set_trusts_loopback(&self, is_trusted: bool) {
-        self.served.trusts_loopback.store(is_trusted, Ordering::Relaxed);
     }
 
     /// Serves until the listener is closed, as happens when the node's transport closes.

@@ -85,7 +85,7 @@ pub(crate) enum Command {
     Config(ConfigCommand),
     /// Store files or standard input as raw blocks, and print their CIDs
     Put(PutArguments),
-    /// Download a file or directory (CID/)
+    /// Download a file or directory
     Get(GetArguments),
     /// Download raw blocks
     #[command(subcommand)]
@@ -270,7 +270,7 @@ Examples:
   blockraft serve                        start a single node, in ./blockraft-data
   blockraft add photos                   add a directory and print its CID
   blockraft cat CID/notes.txt            print one of its files
-  blockraft get CID/ -o photos-again     download the whole directory
+  blockraft get CID -o photos-again      download the whole directory
   blockraft status                       show the health of the cluster
   blockraft help add                     show the options of a command";
 
@@ -280,7 +280,7 @@ Examples:
   blockraft serve                        start a single node, in ./blockraft-data
   blockraft add photos                   add a directory and print its CID
   blockraft cat CID/notes.txt            print one of its files
-  blockraft get CID/ -o photos-again     download the whole directory
+  blockraft get CID -o photos-again      download the whole directory
   blockraft status                       show the health of the cluster
   blockraft help add                     show the options of a command
 

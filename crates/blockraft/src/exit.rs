@@ -8,6 +8,7 @@ use std::process::ExitCode;
 
 use blockraft_blocks::error_kind;
 use blockraft_client::{BucketError, ConnectError, ErrorKind, GraphError, LoadError, Unavailable};
+use blockraft_input::shell::ShellCommand;
 use blockraft_server::certificates::CertificateError;
 use blockraft_transport_quic::pki::authority::IssueError;
 use blockraft_transport_quic::pki::credentials::CredentialsError;
@@ -99,7 +100,8 @@ impl Failure {
                 failure.hint("use --ca to name the directory that `blockraft init` created; it holds ca.key and cluster.toml")
             }
             CertificateError::NameTaken { name } => failure.hint(format!(
-                "`blockraft client renew` gives it a new certificate; if its credentials are lost, revoke its keys with `blockraft lost-key add {name}` and try again after 5 seconds; in a cluster created by `init`, also remove issued/{name}.pem beside ca.key"
+                "`blockraft client renew` gives it a new certificate; if its credentials are lost, revoke its keys with `{}` and try again after 5 seconds; in a cluster created by `init`, also remove issued/{name}.pem beside ca.key",
+                ShellCommand::new("blockraft lost-key add").operand(name)
             )),
             CertificateError::StillInUse { .. } => failure.hint(
                 "`blockraft client renew` gives each a new one; revoke unused clients with `blockraft lost-key add NAME` and try again after 5 seconds; in a cluster created by `init`, remove issued/NAME.pem beside ca.key instead",

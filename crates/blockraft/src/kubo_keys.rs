@@ -6,6 +6,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use blockraft_client::{Client, KeySet, NodeId, PrivateKey, SELF_KEY, SwarmError, SwarmFault};
+use blockraft_input::shell::ShellCommand;
 use blockraft_input::shown::escaped;
 use blockraft_input::text;
 use blockraft_swarm::{check_key_name, ipns_name_of};
@@ -134,7 +135,10 @@ type Outcome = Result<&'static str, String>;
 
 async fn store(target: &mut Target, name: &str, key: &Key) -> Outcome {
     let set = &target.set;
-    let (list, advice) = (set.list(), format!("run `blockraft key import OTHER_NAME {}`", key.file.display()));
+    let (list, advice) = (
+        set.list(),
+        format!("run `{}`", ShellCommand::new("blockraft key import OTHER_NAME").operand(key.file.display())),
+    );
     let known =
         list.keys.iter().find(|known| known.id == key.id && known.name.as_ref().is_some_and(|name| name != SELF_KEY));
     if known.is_none() && list.keys.iter().any(|other| other.name.as_deref() == Some(name)) {

@@ -15,12 +15,14 @@ use crate::output::Output;
 
 pub(crate) mod carrier;
 mod comparison;
+pub(crate) mod credentials;
 pub(crate) mod denylists;
 mod descent;
 mod flatfs;
 pub(crate) mod folders;
 mod foreign_pin;
 mod json_objects;
+mod keep_list;
 mod kubo;
 mod pin_list;
 mod pinset;

@@ -9,12 +9,12 @@ use blockraft_blocks::Cid;
 use blockraft_catalog::VERSION_PINS;
 use blockraft_catalog::reference::HISTORY_MAX;
 use blockraft_client::{Client, Consistency, NamedPin};
+use blockraft_input::shell::{quoted, word};
 use blockraft_input::shown::escaped;
 use blockraft_wire::client::PinSearch;
 
 use crate::commands::pin::outcome::extent_name;
 use crate::output::{Format, Output};
-use crate::shell::shell_word;
 
 /// The pins that a change may remove. Empty with `--json`, which prints no remarks.
 #[derive(Debug, Default)]
@@ -55,7 +55,8 @@ impl Removals {
                 }
                 let pin = match name.as_str() {
                     "" => format!("unnamed {} pin", extent_name(extent)),
-                    name => format!("{} pin {}", extent_name(extent), shell_word(name)),
+                    name if name.contains('/') => format!("{} pin {}", extent_name(extent), quoted(name)),
+                    name => format!("{} pin {}", extent_name(extent), word(name)),
                 };
                 output.remark(escaped(format_args!("Removed the {pin} of {root}.")));
             }

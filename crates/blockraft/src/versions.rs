@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use blockraft_blocks::Cid;
 use blockraft_catalog::{Retention, VERSION_PINS, VERSIONS_MAX};
 use blockraft_client::{Client, Consistency, GraphError, PinOptions, PinSet, Reference, UnpinOptions};
+use blockraft_input::shell::ShellCommand;
 use blockraft_input::shown::escaped;
 use clap::builder::RangedI64ValueParser;
 
 use crate::output::Output;
 use crate::removals::{covering, is_same_root};
-use crate::shell::shell_word;
 
 /// A plain pin, or the pin that the move makes a version. That one expires if the move never comes.
 #[derive(Debug, Default)]
@@ -69,10 +69,10 @@ pub(crate) async fn remark_on_keeper(client: &Client, cid: &Cid, output: &Output
     let mut seen = BTreeSet::new();
     let targets = [current].into_iter().chain(history).map(|setting| setting.target);
     let newer = targets.filter(|root| seen.insert(root.clone())).position(|root| has_block(&root));
-    let command = format!("blockraft ref keep {}", shell_word(name));
+    let command = ShellCommand::new("blockraft ref keep").operand(name);
     let advice = match newer {
         Some(0) | None => format!("`{command}` shows how many versions it keeps"),
-        Some(newer) => format!("`{command} {newer}` unpins all versions but the newest {newer}, from now on"),
+        Some(newer) => format!("`{}` unpins all versions but the newest {newer}, from now on", command.operand(newer)),
     };
     let place = if newer == Some(0) { " in its current version," } else { "" };
     output.remark(escaped(format_args!(

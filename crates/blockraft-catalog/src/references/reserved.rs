@@ -38,6 +38,8 @@ kinds! {
     TokenUsage = "usage/", KeptWithTokens;
     /// The time of the last backup.
     LastBackup = "backup", Kept;
+    /// Exists while the last backup has left IPNS or peer keys out.
+    BackupLacksKeys = "backup-lacks-keys", Kept;
     /// What distinguishes this cluster's backups from those of an earlier cluster with the same id.
     Formation = "formation", Kept;
     /// The root of MFS.

@@ -42,7 +42,7 @@ impl PublicBlocks {
     /// Fails for a hidden root, before any answer can depend on the root.
     pub(crate) async fn below(root: &Cid, served: &Arc<Served>, visibility: Visibility) -> Result<Self, AccessError> {
         require(visibility.includes_root(served, root).await)?;
-        let blocks = ReadAccess { node: served.node.clone(), consistency: Consistency::default() };
+        let blocks = ReadAccess::unfiltered(served.node.clone(), Consistency::default());
         Ok(Self { blocks, served: Arc::clone(served), visibility, name: None })
     }
 
@@ -80,7 +80,7 @@ impl PublicBlocks {
     /// A present block needs no other node, since the name proves the bytes. Absence is only certain with a leader.
     fn without_leader(&self) -> Option<ReadAccess> {
         let node = &self.blocks.node;
-        node.current_leader().is_none().then(|| ReadAccess { node: node.clone(), consistency: Consistency::Local })
+        node.current_leader().is_none().then(|| ReadAccess::unfiltered(node.clone(), Consistency::Local))
     }
 
     /// Why the content at a path isn't served, if so.

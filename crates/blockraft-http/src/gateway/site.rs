@@ -9,6 +9,7 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use blockraft_blocks::Cid;
 use blockraft_catalog::Label;
 use blockraft_files::AccessError;
+use blockraft_input::shell::ShellCommand;
 use blockraft_node::{Consistency, Node};
 
 use crate::gateway::refusal::Refusal;
@@ -26,7 +27,8 @@ pub(crate) async fn root(node: &Node, name: &Label) -> Result<Cid, Refusal> {
         return Ok(root);
     }
     read(Consistency::Linearizable).await?.ok_or_else(|| {
-        let text = format!("this site has no content yet: blockraft add DIRECTORY --ref {:?}", name.as_str());
+        let add = ShellCommand::new("blockraft add DIRECTORY").option("--ref", name.as_str());
+        let text = format!("this site has no content yet: {add}");
         Refusal::new(StatusCode::NOT_FOUND, text)
     })
 }

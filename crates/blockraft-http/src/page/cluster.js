@@ -133,6 +133,9 @@ function noticesOf (state) {
   if (state.last_backup != null && Date.now() / 1000 - state.last_backup > BACKUP_SECONDS_MAX) {
     notices.push(['The last backup is more than 36 hours old.', ...withCommands('Check the job that runs `blockraft backup create`.')])
   }
+  if (state.backup_lacks_keys) {
+    notices.push(['The last backup lacks IPNS or peer keys.', ...withCommands('Run `blockraft backup create` with an encryption key while all members are up.')])
+  }
   if (state.insecure) {
     notices.push(['Authentication is off: anyone who can reach this node can read, write and delete data.', 'Use a certificate and tokens, and remove http_insecure from blockraft.toml.'])
   }

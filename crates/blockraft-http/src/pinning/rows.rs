@@ -17,31 +17,47 @@ use crate::pinning::order::parse_cid;
 use crate::pinning::refusal::Refusal;
 use crate::rpc::json::json as answer;
 use crate::served::Served;
+use crate::token::Scope;
 
-/// A page of the caller's pins, with their number and the caller's usage. A page may be empty without being the last.
+/// A page of the caller's pins, with their number, and the caller's scope and usage. A page may be empty without being
+/// the last.
 pub(super) async fn list(
     State(served): State<Arc<Served>>,
     Extension(caller): Extension<Caller>,
     RawQuery(query): RawQuery,
 ) -> Result<Response, Refusal> {
     let mut search = PinSearch::default();
+    let mut cid_part = String::new();
     for (key, value) in form_urlencoded::parse(query.unwrap_or_default().as_bytes()) {
         match (&*key, &*value) {
             ("search", text) => search.text = text.to_owned(),
+            ("cid_part", text) => cid_part = text.to_owned(),
             ("stuck", "true" | "false") => search.is_stuck = value == "true",
             ("after", place) => search.after = Some(place.to_owned()),
-            _ => return Err(Refusal::bad_request("the parameters are search=TEXT, stuck=true and after=NEXT")),
+            _ => return Err(Refusal::bad_request(PARAMETERS)),
         }
     }
     let pins = caller.pins(&served.node);
-    let page = pins.rows(&search, PAGE).await?;
-    let page = page.ok_or_else(|| Refusal::bad_request("`after` must be the `next` of an earlier response"))?.value;
+    // The catalog can't search for a part of a CID, so many pins are read, and fewer if they would overfill the page.
+    let mut limit = if cid_part.is_empty() { PAGE } else { SCANNED_MAX };
+    let page = loop {
+        let page = pins.rows(&search, limit).await?;
+        let page = page.ok_or_else(|| Refusal::bad_request("`after` must be the `next` of an earlier response"))?;
+        let mut page = page.value;
+        page.pins.retain(|pin| cid_part.is_empty() || pin.cid.to_string().contains(&cid_part));
+        if page.pins.len() <= PAGE || limit == PAGE {
+            break page;
+        }
+        limit = PAGE;
+    };
     let mut unfinished = PinQuery::default();
     unfinished.is_complete = Some(false);
     let total = pins.count(&PinQuery::default(), Consistency::Local).await?;
     let unfinished = pins.count(&unfinished, Consistency::Local).await?;
     let rows: Vec<Value> = page.pins.iter().map(to_json).collect();
     let mut body = json!({ "pins": rows, "next": page.next, "total": total, "unfinished": unfinished });
+    let scope = [Scope::Admin, Scope::Pin, Scope::Write].into_iter().find(|scope| caller.may(*scope));
+    body["scope"] = json!(scope.unwrap_or(Scope::Read).to_string());
     if let Some(owner) = caller.owner() {
         let record = served.node.owner(owner, Consistency::Local).await?.value.unwrap_or_default();
         body["owner"] = json!({ "name": owner.as_str(), "used": record.usage.bytes(), "quota": record.quota });
@@ -99,3 +115,8 @@ fn word(extent: PinExtent) -> &'static str {
 }
 
 const PAGE: usize = 50;
+
+/// The most pins that one request reads in search of a part of a CID.
+const SCANNED_MAX: usize = 1_000;
+
+const PARAMETERS: &str = "the parameters are search=TEXT, cid_part=TEXT, stuck=true and after=NEXT";

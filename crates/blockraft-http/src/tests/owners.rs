@@ -329,7 +329,7 @@ async fn an_owners_token_never_passes_for_one_without_an_owner() {
         assert_eq!(as_released.is_err(), is_owned);
         assert_eq!(Token::from_target(&token.to_target()).unwrap(), token);
         // The cluster knows neither token, and the address is on loopback.
-        assert_eq!(User::with(&site, &text).call("pin/ls", b"").await.status, if is_owned { 401 } else { 200 });
+        assert_eq!(User::with(&site, &text).call("pin/ls", b"").await.status, 401, "owned: {is_owned}");
     }
 }
 

@@ -34,6 +34,11 @@ async fn pins_are_paged_counted_searched_and_removed_one_by_one() {
     let rest = get(&site, &format!("/page/pins?search={cid}&after={}", by_cid["next"].as_str().unwrap())).await;
     assert_eq!(json!([names(&by_cid)[0], names(&rest), rest["next"]]), json!(["Pin-50.", ["Pin-0."], null]));
 
+    let by_part = get(&site, &format!("/page/pins?cid_part={}", &absent[20..30])).await;
+    assert_eq!(json!([names(&by_part), by_part["next"], by_part["scope"]]), json!([["lost"], null, "admin"]));
+    let common = get(&site, "/page/pins?cid_part=bafk").await;
+    assert_eq!((names(&common), &common["next"]), (names(&first), &first["next"]));
+
     let found = get(&site, "/page/pins?search=pIN-7").await;
     assert_eq!(names(&found), json!(["Pin-7."]));
     let row = format!("/page/pins/{}", found["pins"][0]["id"].as_str().unwrap());

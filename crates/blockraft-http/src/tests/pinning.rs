@@ -322,15 +322,14 @@ async fn bad_requests_say_what_is_wrong() {
 }
 
 #[tokio::test]
-async fn programs_on_this_machine_may_send_any_token_and_pages_may_not_ask() {
+async fn programs_on_this_machine_may_send_a_placeholder_token_and_pages_may_not_ask() {
     let site = Site::new().await;
     let status = async |headers: &[&str]| {
         let stream = TcpStream::connect(site.api).await.unwrap();
         exchange(stream, "GET", &with_body("GET", "/pins", headers, &Value::Null)).await.status
     };
-    let known = token(&site.access.node, "ci", Scope::Read, None, None).await;
-    for token in ["none", "blockraft_x_0", &known] {
-        assert_eq!(status(&[&format!("Authorization: Bearer {token}")]).await, 200, "{token}");
+    for (token, expected) in [("none", 200), ("blockraft_x_0", 401)] {
+        assert_eq!(status(&[&format!("Authorization: Bearer {token}")]).await, expected, "{token}");
     }
     assert_eq!(status(&["Origin: https://example.org"]).await, 403);
     assert_eq!(status(&["Host: example.org"]).await, 403);

@@ -29,7 +29,7 @@ async fn deploy(site: &Site, before: Option<&Cid>, root: &Cid) {
 async fn a_site_follows_its_reference_and_no_answer_is_kept_unasked() {
     let site = Site::of(1, config()).await;
     let empty = site.get("/", &[HOST]).await;
-    assert!(empty.status == 404 && empty.text().contains("--ref \"www\""), "{}", empty.text());
+    assert!(empty.status == 404 && empty.text().contains("--ref www"), "{}", empty.text());
     let old = site.add_folder(&[("index.html", "old")]).await;
     let new = site.add_folder(&[("index.html", "new"), ("_redirects", "/a /")]).await;
     deploy(&site, None, &old).await;

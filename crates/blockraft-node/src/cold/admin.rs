@@ -6,6 +6,7 @@ use std::sync::Arc;
 use blockraft_catalog::cold::{ColdChange, ColdCommand, Pack, Phase, Stamp, Tier};
 use blockraft_catalog::{Label, RowError};
 use blockraft_cold::{ColdError, ColdPolicy, Folder, Rows};
+use blockraft_input::shell::ShellCommand;
 use blockraft_member::consistency::Consistency;
 use blockraft_types::NodeId;
 use blockraft_wire::client::{BucketOperation, BucketStatus};
@@ -72,7 +73,8 @@ pub enum BucketError {
     /// A move has begun, and hasn't ended.
     #[error(
         "a move is under way, and uploads pause: repeat `blockraft bucket move` once all members are up and have checked \
-         the copy, or cancel it with `blockraft bucket attach {address}`"
+         the copy, or cancel it with `{}`",
+        ShellCommand::new("blockraft bucket attach").operand(address)
     )]
     Moving {
         /// The bucket in use.
@@ -81,7 +83,8 @@ pub enum BucketError {
     /// An adoption would remove a state with writes that this cluster never had.
     #[error(
         "nothing was changed, because the old cluster saved a later state, which an adoption removes. First copy what you \
-         need with `blockraft backup restore {folder} --id {id}` and --root CID or --data NEW. Then add --discard-later-state"
+         need with `{}` and --root CID or --data NEW. Then add --discard-later-state",
+        ShellCommand::new("blockraft backup restore").operand(folder).option("--id", id)
     )]
     LaterState {
         /// The cluster's prefix.

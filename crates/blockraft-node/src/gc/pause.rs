@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::{CatalogReader, PinId, PinMode};
+use blockraft_input::shell::ShellCommand;
 use blockraft_keeper::KeeperError;
 use blockraft_member::consistency::Consistency;
 
@@ -57,11 +58,18 @@ impl Reader {
                 "a change of the mutable folders pins {cid}; the pause ends with that `files` command"
             ));
         }
-        let direct = if pin.mode == PinMode::Direct { " --direct" } else { "" };
-        let owner = pin.owner.as_ref().map(|owner| format!(" --owner={owner}")).unwrap_or_default();
-        let name = pin.name.as_str().replace(char::is_control, "?").replace('\'', r"'\''");
-        let name = if name.is_empty() { "--nameless".to_owned() } else { format!("--name='{name}'") };
-        Some(format!("to end the pause now, remove pin {id}: blockraft pin rm{direct}{owner} {name} {cid}"))
+        let mut remove = ShellCommand::new("blockraft pin rm");
+        if pin.mode == PinMode::Direct {
+            remove = remove.flag("--direct");
+        }
+        if let Some(owner) = &pin.owner {
+            remove = remove.option("--owner", owner);
+        }
+        remove = match pin.name.as_str() {
+            "" => remove.flag("--nameless"),
+            name => remove.option("--name", name),
+        };
+        Some(format!("to end the pause now, remove pin {id}: {}", remove.operand(cid)))
     }
 
     fn unfollowed(&self, error: &KeeperError) -> ReadError {

@@ -14,6 +14,7 @@ use std::{fs, io};
 
 use anyhow::{Context, ensure};
 use blockraft_client::{ClientConfig, Member};
+use blockraft_input::shell::ShellCommand;
 use blockraft_node::Node;
 use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
@@ -155,7 +156,10 @@ impl Volume {
                 return Ok(kept);
             }
             if leads_back(&kept.admin()?, offered)? {
-                let advice = format!("give all members the output of `blockraft secret --ca {}`", self.0.display());
+                let advice = format!(
+                    "give all members the output of `{}`",
+                    ShellCommand::new("blockraft secret").option("--ca", self.0.display())
+                );
                 warn!(advice, "secret_has_an_outdated_authority");
                 return Ok(kept);
             }

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::anyhow;
+use blockraft_input::shell::ShellCommand;
 use blockraft_transport::Transport;
 use blockraft_transport_quic::{
     AdmitAll, ClientListener, ClientRequest, Credentials, QuicConfig, QuicLimits, QuicTransport, ResetKey, Subject,
@@ -186,8 +187,12 @@ async fn ask_all(plan: &ClusterPlan, credentials: &Credentials, decider: &Decide
 }
 
 fn advice(volume: &Volume, plan: &ClusterPlan, running: &Running, round: &Round) -> String {
-    let command =
-        format!("`blockraft members admit {} --client {}`", plan.address, volume.path().join(ADMIN_FOLDER).display());
+    let command = format!(
+        "`{}`",
+        ShellCommand::new("blockraft members admit")
+            .operand(&plan.address)
+            .option("--client", volume.path().join(ADMIN_FOLDER).display())
+    );
     let Some(old) = running.at(plan.address.as_str()).next() else {
         let mut unlisted = running.addresses();
         unlisted.retain(|_, address| !plan.members.values().any(|listed| listed == address));

@@ -10,6 +10,7 @@ use blockraft_blocks_segment::{OpenError as BlocksError, Options as SegmentOptio
 use blockraft_catalog::{Catalog, Table};
 use blockraft_catalog_rocksdb::{OpenError as TableError, RocksTable, RocksTableOptions};
 use blockraft_driver::restore::RestoreFailure;
+use blockraft_input::shell::ShellCommand;
 use blockraft_log::{LogState, LogStore};
 use blockraft_log_rocksdb::{RocksLog, RocksLogConfig};
 use blockraft_member::lost_tail;
@@ -148,9 +149,9 @@ fn open_or_rebuild(
     if !health.is_damaged() {
         ensure!(
             !seems_unmounted(&directory.catalog()),
-            "{} holds no catalog's table: mount its disk; if the catalog is lost, run `blockraft rebuild-catalog --data {}`",
+            "{} holds no catalog's table: mount its disk; if the catalog is lost, run `{}`",
             directory.catalog().display(),
-            directory.path().display()
+            ShellCommand::new("blockraft rebuild-catalog").option("--data", directory.path().display())
         );
         match open() {
             Err(error) if health.is_damaged() => warn!(error = format!("{error:#}"), "catalog_not_opened"),

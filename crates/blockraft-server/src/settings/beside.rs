@@ -53,7 +53,7 @@ pub(crate) struct Beside {
     pub(crate) http_trusted_proxies: Vec<TrustedProxy>,
     /// How long an idle connection stays open, if the setting was given.
     pub(crate) http_idle_timeout: Option<Duration>,
-    /// The list of content that the gateway and the swarm refuse.
+    /// The list of content that the gateway, the RPC and the swarm refuse.
     pub(crate) http_denylist: Option<PathBuf>,
     /// The web sites, and the domains with a subdomain for each root.
     pub(crate) http_hosts: Hosts,
@@ -93,8 +93,8 @@ impl Beside {
         };
         require(
             &["http_denylist"],
-            has_gateway || self.swarm.is_some(),
-            "http_gateway or a swarm, for example http_gateway = \"127.0.0.1:8080\"",
+            has_api || has_gateway || self.swarm.is_some(),
+            "http_api, http_gateway or a swarm, for example http_gateway = \"127.0.0.1:8080\"",
         )?;
         require(
             &["http_tokens_on_loopback", "http_trusted_proxies", "http_idle_timeout_seconds"],

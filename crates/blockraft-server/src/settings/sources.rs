@@ -220,12 +220,13 @@ const PREFIX: &str = "BLOCKRAFT_";
 const FORCE_PRIVATE_NETWORK: &str = "LIBP2P_FORCE_PNET";
 
 /// The variables that the program `blockraft` reads for its arguments.
-const OF_THE_PROGRAM: [&str; 9] = [
+const OF_THE_PROGRAM: [&str; 10] = [
     "backup_key_file",
     "bucket_credentials_file",
     "client",
     "config",
     "data",
+    "host_state",
     "members",
     "name",
     "secret_file",

@@ -163,7 +163,7 @@ fn settings_for_a_proxy_are_checked_and_need_an_address() {
 }
 
 #[test]
-fn a_denylist_is_relative_to_the_settings_file_and_needs_a_gateway() {
+fn a_denylist_is_relative_to_the_settings_file_and_needs_an_address() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let file = dir.path().join("blockraft.toml");
     for gateway in ["127.0.0.1:8080", "off"] {
@@ -171,6 +171,8 @@ fn a_denylist_is_relative_to_the_settings_file_and_needs_a_gateway() {
         let (_, beside) = read_all(&file).expect("sound");
         assert_eq!(beside.http_denylist, Some(dir.path().join("denied.txt")), "{gateway}");
     }
+    fs::write(&file, "http_denylist = 'denied.txt'\nhttp_api = '127.0.0.1:5001'").expect("written");
+    read_all(&file).expect("the RPC applies it too");
     let error = read("http_denylist = \"denied.txt\"").expect_err("a list without a gateway");
     assert!(error.source().expect("toml says what").to_string().contains("http_gateway = "));
 }

@@ -99,7 +99,7 @@ async fn state(server: &Server, root: &Cid) -> String {
     let rows = node.list(None, 1_000, Consistency::Linearizable).await.unwrap().value.entries;
     let reference = node.reference(www(), Consistency::Linearizable).await.unwrap().value.unwrap();
     let pins = node.pin_set().of(root).await.unwrap();
-    assert_eq!(pins.len(), 1);
+    assert_eq!(pins.len(), 2, "the pins of the upload and of the reference");
     format!("{rows:?} {reference:?} {pins:?}")
 }
 

@@ -24,7 +24,7 @@ impl Oracle {
                 return self.expire(*pin, *round).unwrap_or(GraphOutcome::PinAbsent);
             }
             LifetimeCommand::Keep { name, versions: 0 } if !self.pins().sites.contains(name) => {
-                self.drop_versions(name)
+                self.drop_versions(name);
             }
             LifetimeCommand::Keep { name, versions } => {
                 self.dag.gradual.kept.entry(name.clone()).or_default().0 = usize::from(*versions);

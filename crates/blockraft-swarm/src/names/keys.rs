@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
 
+use blockraft_input::shell::ShellCommand;
 use blockraft_node::swarm::SwarmError;
 use blockraft_node::swarm::SwarmErrorKind::{Absent, Failed, Invalid};
 use blockraft_platform::{durable_file, sync_directory};
@@ -249,9 +250,11 @@ impl Keys {
         let path = self.path(name)?;
         // The volumes of containers may open files to a group.
         if fs::metadata(&path).is_ok_and(|file| file.mode() & 0o007 != 0) {
-            return Err(
-                Failed.because(format!("other users may read the key {0}: run `chmod 600 {0}`", path.display()))
-            );
+            return Err(Failed.because(format!(
+                "other users may read the key {}: run `{}`",
+                path.display(),
+                ShellCommand::new("chmod 600").operand(path.display())
+            )));
         }
         match read_file(&path) {
             Ok(bytes) => Ok(bytes),

@@ -40,6 +40,7 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use blockraft_input::shell::ShellCommand;
 use blockraft_node::swarm::SwarmErrorKind::{Absent, Failed, Invalid};
 use blockraft_node::swarm::{KeyCaller, KeyProblems, KeyRequest, KeyResponse, PrivateKey, SwarmError};
 use blockraft_node::{Consistency, Node};
@@ -145,7 +146,7 @@ impl Replication {
             (id, _) => id?,
         };
         if view.published.contains(&id) {
-            let advice = format!("run `blockraft name unpublish --key {name:?}` first");
+            let advice = format!("run `{}` first", ShellCommand::new("blockraft name unpublish").option("--key", name));
             return Err(Invalid.because(format!("the key is in use: {advice}")));
         }
         if lost == Some(id) {

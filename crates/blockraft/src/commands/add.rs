@@ -249,7 +249,11 @@ async fn add(
             return Err(named_twice(&name));
         }
     }
-    tree.finish().await.map_err(failure)
+    let added = tree.finish().await.map_err(failure)?;
+    if arguments.reference.is_some() {
+        site::refuse_link(&added.entries)?;
+    }
+    Ok(added)
 }
 
 fn failure(error: impl Into<AddPathError>) -> Failure {
@@ -301,7 +305,7 @@ const WITHOUT_OWN_PIN: [&str; 4] = ["only_hash", "no_pin", "reference", "keep"];
 const AFTER_HELP: &str = "\
 Examples:
   blockraft add photos
-  cid=$(blockraft add --quiet photos) && blockraft get \"$cid/\" --output copy
+  cid=$(blockraft add --quiet photos) && blockraft get \"$cid\" --output copy
   blockraft add --pin-name logs --expires 30d logs
   tar c . | blockraft add
   blockraft add --only-hash movie.mkv

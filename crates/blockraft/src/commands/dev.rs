@@ -6,6 +6,7 @@ mod process;
 use std::path::{Path, PathBuf, absolute};
 
 use blockraft_client::{Client, ClientConfig, Consistency};
+use blockraft_input::shell::quoted;
 use clap::{Args, value_parser};
 use futures::StreamExt;
 use futures::future::join_all;
@@ -100,8 +101,8 @@ fn summary(dir: &Path, client_dir: &Path, nodes: &[Serving]) -> String {
         let [api, gateway] = [http_api, http_gateway].map(|at| at.map_or("off".into(), |at| format!("http://{at}")));
         lines.push(format!("{node:<6}{pid:<9}{api:<25}{gateway}"));
     }
-    let quoted = client_dir.to_string_lossy().replace('\'', r"'\''");
-    lines.push(format!("\nIn another terminal:\n  export BLOCKRAFT_CLIENT='{quoted}'\n  blockraft status"));
+    let client_dir = quoted(client_dir.display());
+    lines.push(format!("\nIn another terminal:\n  export BLOCKRAFT_CLIENT={client_dir}\n  blockraft status"));
     if let Some(api) = nodes.iter().find_map(|node| node.http_api) {
         let version = if api.is_ipv4() { 4 } else { 6 };
         lines.push(format!("  ipfs --api /ip{version}/{}/tcp/{} add FILE", api.ip(), api.port()));

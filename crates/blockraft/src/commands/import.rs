@@ -25,6 +25,7 @@ use crate::keeping::Keeping;
 use crate::kubo_keys::KuboKeys;
 use crate::migration;
 use crate::migration::carrier::{Carrier, Effect};
+use crate::migration::credentials::KuboCredentials;
 use crate::migration::remainder::{self, Keys};
 use crate::output::Output;
 use crate::progress::Progress;
@@ -41,10 +42,11 @@ pub(crate) struct ImportArguments {
     #[arg(value_name = "FILE")]
     files: Vec<PathBuf>,
     /// Migrate from Kubo. An RPC address, such as http://127.0.0.1:5001, migrates all pins and MFS (`ipfs files`). A
-    /// repository path, such as ~/.ipfs, copies the blocks without pins. If Kubo requires credentials, put
-    /// `USER:PASSWORD@` or `TOKEN@` before the host
+    /// repository path, such as ~/.ipfs, copies all blocks under one pin
     #[arg(long, value_name = "SOURCE", conflicts_with_all = ["files", "no_pin", "reference"])]
     from: Vec<String>,
+    #[command(flatten)]
+    credentials: KuboCredentials,
     /// Migrate the pins of an IPFS Cluster instead, from the output of `ipfs-cluster-service state export` (`-` for
     /// standard input). Repeat --from for each of its Kubo nodes
     #[arg(long, value_name = "FILE", requires = "from", conflicts_with_all = ["files", "no_pin", "reference", "keep"], value_parser = typed::path())]
@@ -107,10 +109,12 @@ async fn upload(arguments: ImportArguments, output: &mut Output) -> Result<Exit,
 /// Takes over from Kubo: first the keys, then blocks and pins.
 async fn take_over(client: &Client, arguments: &ImportArguments, output: &mut Output) -> Result<Exit, Failure> {
     let ImportArguments { from, pinset, keys, connection, .. } = arguments;
+    let from = &arguments.credentials.add_to(from)?;
     let effect = if arguments.dry_run { Effect::DryRun } else { Effect::Move };
-    // A repository in --from gets these warnings later.
+    // A repository in --from gets both steps later.
     if let Some(repository) = keys.repository().filter(|path| from.iter().all(|from| Path::new(from) != *path)) {
         remainder::of_restrictions(repository, output);
+        Box::pin(migration::denylists::migrate(client, effect, repository, output)).await?;
     }
     let exit = keys.bring(effect, client, connection, output).await?;
     if from.is_empty() {
@@ -325,23 +329,28 @@ Import CAR files:
 
 Migrate from Kubo or IPFS Cluster:
   blockraft import --from http://127.0.0.1:5001   pins, their blocks, and MFS
-  blockraft import --from ~/.ipfs                 all blocks, but no pins
+  blockraft import --from ~/.ipfs                 all blocks, under one pin
   blockraft import --pinset pins.json --from http://kubo1:5001 --from http://kubo2:5001
 
 A migration does not change Kubo's data. After a failure, run the command again:
 it skips the blocks and pins that the cluster already has. Pins and their names
-can only be read from a running Kubo. After importing a repository from disk,
-pin each root with `blockraft pin add CID`. Blocks over the size limit are
-listed and skipped, and the exit code is then 1.
+can only be read from a running Kubo. The blocks of a repository on disk get one
+pin, named kubo-repository. Pin each root with `blockraft pin add CID`, then
+remove that pin. Blocks over the size limit are listed and skipped, and the exit
+code is then 1.
 
-Percent-encode special characters in Kubo's credentials. They are sent
-unencrypted, and appear in the process list. MFS needs the `admin` credentials.
+Kubo's credentials are sent unencrypted. A URL with percent-encoded
+`USER:PASSWORD@` or `TOKEN@` before its host uses those instead of the file's.
+MFS needs the `admin` credentials.
 A path that conflicts with the cluster's MFS is skipped, with exit code 1.
 
 A pin that the cluster already has keeps its creation time, and gets the later
 expiry. It fails if the source has new metadata, so remove it first. At the end,
 the command compares both sides, and exits with 1 if the cluster lacks a pin.
 Pins that only the cluster has, or with another expiry, are only reported.
+
+With a repository in --from or --keys, the command first stores each of Kubo's
+*.deny files as http_denylist.kubo-NAME. That needs the `admin` credentials.
 
 --pinset also reads the output of `ipfs pin ls --stream --names --enc=json` and
 `ipfs pin remote ls --enc=json`. A pin fails if its name is reserved or exceeds
@@ -365,4 +374,5 @@ JSON totals, at the end of a migration: {\"source\", \"blocks\", \"bytes\", \"pr
   \"left_out\"}. A running Kubo adds \"pinned\" and \"failed\" and, unless they are 0,
   \"skipped\", \"paths_left\" (MFS paths not migrated), and the pin counts of the
   final comparison: \"lacking\", \"only_in_cluster\" and \"other_expiry\".
+A repository adds \"pin\", the root of its pin, unless it has no blocks.
 In a dry run, each object has \"dry_run\": true.";

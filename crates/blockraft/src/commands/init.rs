@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 
+use blockraft_input::shell::{ShellCommand, word};
 use blockraft_server::address;
 use blockraft_server::data_dir::DataDirError;
 use blockraft_server::init::{self, Formed, InitError};
@@ -86,9 +87,10 @@ fn text(formed: &Formed, addresses: &[PeerAddress]) -> String {
     let mut text = format!("formed cluster {}\n", formed.cluster);
     let members = formed.members.iter().map(|member| (member.node, member.data_dir.display()));
     for ((node, data_dir), address) in members.zip(addresses) {
-        let _infallible = writeln!(text, "  node {node} on {address}: blockraft serve --data {data_dir}");
+        let serve = ShellCommand::new("blockraft serve").option("--data", data_dir);
+        let _infallible = writeln!(text, "  node {node} on {address}: {serve}");
     }
-    let _infallible = write!(text, "  clients: export BLOCKRAFT_CLIENT={}", formed.client_dir.display());
+    let _infallible = write!(text, "  clients: export BLOCKRAFT_CLIENT={}", word(formed.client_dir.display()));
     text
 }
 

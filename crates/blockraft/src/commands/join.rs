@@ -4,6 +4,7 @@ use std::fs;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
+use blockraft_input::shell::ShellCommand;
 use blockraft_server::token::Token;
 use clap::Args;
 use serde_json::json;
@@ -40,7 +41,7 @@ pub(crate) fn run(arguments: &JoinArguments, output: &mut Output) -> Result<Exit
         format_args!("formatted {} for node {}, which listens on {}", data.display(), token.node, listens(token.address)),
         || json!({ "node": token.node.0, "address": token.address.to_string(), "data_dir": data.display().to_string() }),
     )?;
-    output.remark(format_args!("next: blockraft serve --data {}", data.display()));
+    output.remark(format_args!("next: {}", ShellCommand::new("blockraft serve").option("--data", data.display())));
     Ok(Exit::Done)
 }
 

@@ -11,6 +11,7 @@ use std::time::Duration;
 use blockraft_client::status::furthest;
 use blockraft_client::{BucketPhase, ChangeMembersError, ChangeMembersOutcome, Client, Member};
 use blockraft_health::member_problems;
+use blockraft_input::shell::ShellCommand;
 use blockraft_input::shown::escaped;
 use blockraft_server::address::{self, ip_of, is_dialable, listening_for};
 use blockraft_server::certificates::AuthorityFolder;
@@ -364,8 +365,8 @@ async fn keep_up(client: &Client, connection: &ConnectionArguments, moved: Optio
         let addresses: Vec<_> = members.iter().map(|member| format!("{}={}", member.node, member.address)).collect();
         output.remark(format_args!(
             "client directories that list none of the current members need \
-             `blockraft members relocate --client DIR {}` instead",
-            addresses.join(" ")
+             `{}` instead",
+            addresses.iter().fold(ShellCommand::new("blockraft members relocate --client DIR"), ShellCommand::operand)
         ));
     }
 }
@@ -398,9 +399,11 @@ async fn invite(arguments: &InviteArguments, output: &mut Output) -> Result<Exit
                 save_name(connection, Member { node, address: address.clone() }, output);
             }
             output.remark(format_args!(
-                "next, on the machine for node {node}: blockraft join --token {} --data node-{node}, then \
+                "next, on the machine for node {node}: {}, then \
                  blockraft serve --data node-{node}, then blockraft members promote {node}",
-                out.display()
+                ShellCommand::new("blockraft join")
+                    .option("--token", out.display())
+                    .option("--data", format_args!("node-{node}"))
             ));
         }
         return Ok(exit);

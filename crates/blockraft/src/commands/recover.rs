@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use blockraft_driver::forced_recovery::{Plan, RecoveryRefusal};
+use blockraft_input::shell::ShellCommand;
 use blockraft_server::MemberNames;
 use blockraft_server::data_dir::NodeFile;
 use blockraft_server::recover::{Recovered, Survey, further_checkpoint, is_rolled_back, recover, survey};
@@ -249,9 +250,9 @@ fn print_next_steps(path: &Path, output: &mut Output) {
         );
     } else {
         output.remark(format_args!(
-            "next: blockraft serve --data {}; then add new nodes with `blockraft members invite`. Never start the \
+            "next: {}; then add new nodes with `blockraft members invite`. Never start the \
              removed ones again, and restart running clients",
-            path.display()
+            ShellCommand::new("blockraft serve").option("--data", path.display())
         ));
     }
 }
@@ -268,8 +269,8 @@ fn lift_fences(directories: &[PathBuf], output: &mut Output) -> Result<Exit, Fai
         )?;
     }
     output.remark(
-        "next: wipe the recovered node's disk, on which it would run as a second cluster. Then start the others, and \
-         replace that member",
+        "next: wipe the recovered node's disk, on which it would accept writes until it reaches the others. Then \
+         start the others, and replace that member",
     );
     Ok(Exit::Done)
 }
@@ -288,11 +289,11 @@ async fn name_later_state(path: &Path, reach: Position, output: &Output) {
         Ok(None) => {}
         Ok(Some((state, folder))) => output.warn(format_args!(
             "the bucket has a later state: it reaches entry {}, and {} only entry {}. To keep the later writes, use \
-             `blockraft backup restore {folder} --id {} --data NEW --take-over --with-tokens` instead of this node",
+             `{}` instead of this node",
             state.position.index,
             path.display(),
             reach.index,
-            state.id
+            ShellCommand::new("blockraft backup restore").operand(folder).option("--id", &state.id).option("--data", "NEW").flag("--take-over").flag("--with-tokens")
         )),
         Err(error) => output.warn(format_args!(
             "if the cluster has a bucket, look for a later state with `blockraft backup ls TARGET --points`; the search \

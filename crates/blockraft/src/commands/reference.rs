@@ -7,6 +7,7 @@ use blockraft_catalog::{Label, Reserved, Target};
 use blockraft_client::{Client, Consistency, GraphError, Import, Reference, ReferenceChange, Setting};
 use blockraft_graph::path::ContentPath;
 use blockraft_http::redirects_warnings;
+use blockraft_input::shell::ShellCommand;
 use blockraft_input::shown::escaped;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
@@ -16,7 +17,6 @@ use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_cid, par
 use crate::exit::{Exit, Failure, causes, of_graph};
 use crate::output::{Format, Output};
 use crate::removals::Removals;
-use crate::shell::shell_word;
 use crate::span::utc;
 use crate::tally::Tally;
 use crate::typed;
@@ -319,9 +319,9 @@ async fn warn_of_published(client: &Client, deleted: &[&String], output: &Output
             if let Some(reference) = key.reference.as_ref().filter(|reference| deleted.contains(reference)) {
                 output.warn(escaped(format_args!(
                     "{reference} is published as {}, whose last record stays valid until it expires; set the reference \
-                     again, or run `blockraft name unpublish --key {}`",
+                     again, or run `{}`",
                     key.id,
-                    shell_word(key.name.as_ref().unwrap_or(&key.id))
+                    ShellCommand::new("blockraft name unpublish").option("--key", key.name.as_ref().unwrap_or(&key.id))
                 )));
             }
         }
@@ -414,7 +414,7 @@ async fn differs(client: &Client, name: &str) -> Result<Failure, Failure> {
 
 fn failed(name: &str, error: &GraphError) -> Failure {
     let hint = (of_graph(error) == Exit::Unknown)
-        .then(|| format!("`blockraft ref get {}` shows whether it changed", escaped(name)));
+        .then(|| format!("`{}` shows whether it changed", ShellCommand::new("blockraft ref get").operand(name)));
     Failure { message: format!("{}: {}", escaped(name), causes(error)), hint, ..failure(error) }
 }
 

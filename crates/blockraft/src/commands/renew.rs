@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use blockraft_input::shell::ShellCommand;
 use blockraft_server::certificates::AuthorityFolder;
 use blockraft_server::renewal_token::RenewalToken;
 use blockraft_transport_quic::pki::authority::Validity;
@@ -67,8 +68,8 @@ pub(crate) async fn run(arguments: &RenewArguments, output: &mut Output) -> Resu
     )?;
     if let Some(out) = &arguments.out {
         output.remark(format_args!(
-            "next, where node {node} runs: blockraft members renew --data DIR --token {}, then delete the token",
-            out.display()
+            "next, where node {node} runs: {}, then delete the token",
+            ShellCommand::new("blockraft members renew --data DIR").option("--token", out.display())
         ));
     }
     Ok(Exit::Done)

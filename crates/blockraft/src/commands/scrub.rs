@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use blockraft_blocks::{Cid, Codec};
 use blockraft_client::{Client, InspectError};
+use blockraft_input::shell::ShellCommand;
 use blockraft_input::shown::escaped;
 use blockraft_types::NodeId;
 use clap::Args;
@@ -130,9 +131,9 @@ async fn remark_on_bucket(client: &Client, node: NodeId, output: &mut Output) {
     if 0 < bucket.cold_blocks {
         output.remark(format_args!(
             "The copies of {} blocks in the bucket were not read. To hash them, run `blockraft bucket checkpoint`, then \
-             `blockraft backup verify {}`.",
+             `{}`.",
             bucket.cold_blocks,
-            escaped(&bucket.folder)
+            ShellCommand::new("blockraft backup verify").operand(&bucket.folder)
         ));
     }
     report::troubles(&bucket).iter().for_each(|trouble| output.remark(trouble));

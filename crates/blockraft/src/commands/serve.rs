@@ -6,6 +6,7 @@ use std::task::{Context, Waker};
 
 use anyhow::anyhow;
 use blockraft::serve::{self, Removed, ServeOptions, Serving, WhenMissing};
+use blockraft_input::shell::ShellCommand;
 use blockraft_input::size;
 use blockraft_server::address;
 use blockraft_server::data_dir::{DataDir, is_empty_folder};
@@ -171,7 +172,13 @@ pub(crate) async fn run(arguments: ServeArguments, output: &mut Output) -> Resul
 fn node_on_volume(data_dir: &Path) -> Option<String> {
     let volume = data_dir.parent().filter(|volume| data_dir.ends_with("node") && volume.file_name().is_some())?;
     let has_node = data_dir_in(volume).is_ok_and(|found| DataDir::exists(&found));
-    has_node.then(|| format!("{0} holds a node: serve it with `--data {0}`", volume.display()))
+    has_node.then(|| {
+        format!(
+            "{} holds a node: serve it with `{}`",
+            volume.display(),
+            ShellCommand::arguments().option("--data", volume.display())
+        )
+    })
 }
 
 /// The advice for this kind of member: one that starts with a secret is replaced by an admission.
@@ -223,7 +230,7 @@ fn plan(arguments: &ServeArguments) -> Result<Option<ClusterPlan>, Failure> {
 fn announce(server: &Server, output: &mut Output) -> Result<(), Failure> {
     let Serving { cluster, node, address, client_dir } = server.into();
     let clients = match &client_dir {
-        Some(dir) => format!("; clients: --client {}", dir.display()),
+        Some(dir) => format!("; clients: {}", ShellCommand::arguments().option("--client", dir.display())),
         None => String::new(),
     };
     let mut lines = vec![format!("node {node} of cluster {cluster} serves on {address}{clients}")];

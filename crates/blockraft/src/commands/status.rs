@@ -50,7 +50,8 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
         Some(seconds) => until_ready(&arguments.connection, Duration::from_secs(seconds), arguments.check).await?,
         None => (ask(&arguments.connection).await?, None),
     };
-    let Heard { nodes, certificate_days, put_times, seen, differences, is_expiry_paused, bypass, recorded } = heard;
+    let Heard { backup_lacks_keys, nodes, certificate_days, put_times, seen, differences, is_expiry_paused, recorded } =
+        heard;
     let names = arguments.connection.names_from(&nodes, &recorded).await?.unique();
     let mut verdict = Verdict::of(&seen).with_names(names.clone());
     let reached = nodes.iter().any(|(_, status)| status.is_ok());
@@ -96,6 +97,9 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
                 if is_expiry_paused {
                     object["pin_expiry_paused"] = json!(true);
                 }
+                if backup_lacks_keys {
+                    object["backup_lacks_keys"] = json!(true);
+                }
                 if let Some(fault) = &catalog_fault {
                     object["catalog_fault"] = json!(fault);
                 }
@@ -126,7 +130,9 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
     if is_expiry_paused {
         output.remark(expiry::PAUSED);
     }
-    bypass.iter().for_each(|warning| output.warn(warning));
+    if backup_lacks_keys {
+        output.warn(BACKUP_LACKS_KEYS);
+    }
     catalog_fault.iter().for_each(|fault| output.remark(fault));
     Ok(match lack {
         _ if !reached => Exit::Unreachable,
@@ -336,6 +342,9 @@ fn uptime(ms: u64) -> String {
     span::human(ms / 1_000)
 }
 
+const BACKUP_LACKS_KEYS: &str = "the last backup lacks IPNS or peer keys, which `blockraft backup verify` lists; make an \
+    encrypted backup while all members are up";
+
 const RENEW_KEY: &str = "This client's key was revoked: get a new one with `blockraft client renew`";
 
 const AFTER_HELP: &str = "\
@@ -380,6 +389,7 @@ Exit codes:
 
 JSON, one object per node: {\"node\", \"address\", \"name\", \"reachable\", \"verdict\", \"verdict_detail\",
 \"tolerates\", \"next_step\"}, with \"catalog_fault\", \"settings_differences\" and \"pin_expiry_paused\" where they apply.
+\"backup_lacks_keys\" is true if the last backup left keys out, which does not change the verdict.
 An unreachable node adds \"error\".
 The others add \"cluster\", \"incarnation\", \"release\", \"uptime_ms\", \"role\", \"term\", \"leader\",
 \"log_first\", \"log_last\", \"commit\", \"applied\", \"lag\", \"blocks\", \"bytes\", \"reaches\", and:

@@ -5,6 +5,7 @@ use std::time::UNIX_EPOCH;
 use blockraft_catalog::Owner;
 use blockraft_client::OwnerUpdate;
 use blockraft_http::{Scope, Token, TokenName};
+use blockraft_input::shell::ShellCommand;
 use blockraft_input::{date, duration};
 use blockraft_server::http_tokens::{self, Grant, HttpTokenError, ListedToken};
 use clap::{Args, Subcommand};
@@ -17,6 +18,7 @@ use crate::commands::pin::expiry::Expiry;
 use crate::commands::{pin, reference};
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure};
+use crate::key_file::restrict_stdout;
 use crate::output::Output;
 use crate::size;
 use crate::typed;
@@ -88,6 +90,7 @@ pub(crate) async fn run(command: TokenCommand, output: &mut Output) -> Result<Ex
 async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, Failure> {
     let AddArguments { name, owner, scope, references, share, quota, expires, connection } = arguments;
     let scope = scope.unwrap_or(Scope::Pin);
+    restrict_stdout()?;
     let client = connection.connect().await?;
     let end = expires.unwrap_or(Expiry::Never).resolve(&client).await?.map(|it| it.time / 1_000);
     let mut grant = Grant::new(scope);
@@ -176,9 +179,10 @@ fn failure(error: HttpTokenError) -> Failure {
     let failed = Failure::new(Exit::Failed, error.to_string());
     match error {
         HttpTokenError::Cluster(error) => pin::failure(&error),
-        HttpTokenError::Exists(name) => {
-            failed.hint(format!("choose another name, or remove the token with `blockraft token rm {name}`"))
-        }
+        HttpTokenError::Exists(name) => failed.hint(format!(
+            "choose another name, or remove the token with `{}`",
+            ShellCommand::new("blockraft token rm").operand(name)
+        )),
         HttpTokenError::OwnedAdmin => Failure::usage(failed.message),
         _ => failed,
     }

@@ -46,7 +46,7 @@ pub(super) const COMMANDS: &[(&str, &str)] = &[
     ("name put", "members sign their own records: `blockraft name publish --key NAME REFERENCE`"),
     ("name pubsub", "names travel through the DHT and routers: `blockraft name publish --key NAME REFERENCE`"),
     ("log", "a node logs to standard error; for more, set RUST_LOG or use `blockraft serve --verbose`"),
-    ("mount", "nothing can be mounted; `blockraft get CID/` writes a file or directory to the disk"),
+    ("mount", "nothing can be mounted; `blockraft get CID` writes a file or directory to the disk"),
     ("object", "use `blockraft dag get CID` or `blockraft dag put FILE`"),
     ("pin remote", "`blockraft pin add CID` pins on all members; to reach another pinning service, use ipfs"),
     (
@@ -100,7 +100,7 @@ pub(super) const OPTIONS: &[(&str, &str, &str)] = &[
     ("add", "--stdin-name", "save the input under that name, then use `blockraft add --wrap-with-directory FILE`"),
     ("add", "--progress -p", PROGRESS),
     ("cat", "-l", "use `blockraft cat --length 100 CID`"),
-    ("cat", "-o", "use `blockraft cat --offset 100 CID`; `blockraft get CID/ --output FILE` writes to a file"),
+    ("cat", "-o", "use `blockraft cat --offset 100 CID`; `blockraft get CID --output FILE` writes to a file"),
     ("cat", "--progress -p", "leave the option out; `blockraft get CID/` shows progress on a terminal"),
     ("cat", SURPLUS, "run `blockraft cat CID` once for each file"),
     ("dag get", "--output-codec", "the output is always dag-json; `blockraft block get CID` gives the stored bytes"),

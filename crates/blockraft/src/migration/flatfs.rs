@@ -17,6 +17,7 @@ use serde_json::json;
 use crate::commands::pin::failure;
 use crate::exit::{Exit, Failure, causes};
 use crate::migration::carrier::{BATCH, Carrier, Effect};
+use crate::migration::denylists;
 use crate::migration::keep_list::KeepList;
 use crate::migration::remainder::{self, Keys};
 use crate::output::{Format, Output};
@@ -28,6 +29,7 @@ pub(crate) async fn run(carrier: &Carrier<'_>, path: &Path, keys: Keys, output: 
     let repository = folder.parent().filter(|_| folder.file_name().is_some());
     let repository = repository.map_or_else(|| folder.join(".."), Path::to_owned);
     let has_filestore = remainder::of_repository(&repository, keys, output);
+    Box::pin(denylists::migrate(carrier.client, carrier.effect, &repository, output)).await?;
     let uncounted = if has_filestore { ", not counting the filestore" } else { "" };
     carrier.during_import(take_all(carrier, &folder, uncounted, output)).await
 }

@@ -49,8 +49,9 @@ fn replace(trio: &mut Trio, running: &[u64], arguments: &[&str]) {
 fn a_restored_node_has_the_whole_state_and_grows() {
     let mut trio = Trio::start();
     let root = fill(&trio);
+    let reader = trio.run(&["token", "add", "metrics", "--scope", "read"]).text().trim().to_owned();
     let (before, tokens) = (state(&trio, &root), trio.done(&["token", "ls"]));
-    let metrics = |trio: &Trio| trio.http(1).request("GET /metrics", None).text().to_owned();
+    let metrics = |trio: &Trio| trio.http(1).with_token(&reader).request("GET /metrics", None).text().to_owned();
     assert!(!metrics(&trio).contains("\nblockraft_backup_timestamp_seconds "));
     let first = trio.done(&["backup", "create", "safe"]).remove(0);
     let sample = format!("\nblockraft_backup_timestamp_seconds {}\n", first["time"]);
@@ -142,7 +143,7 @@ fn backups_under_writes_collection_and_a_killed_leader_have_the_state_of_their_p
         assert_eq!(trio.done(&["ref", "get", "head"]), [settings[round].clone()]);
         let head = text(&settings[round]["cid"]);
         assert_eq!(trio.run(&["cat", &head]).text(), content(round));
-        assert_eq!(trio.done(&["pin", "ls", &head]).len(), 1);
+        assert_eq!(trio.done(&["pin", "ls", &head]).len(), 2);
         assert_eq!(trio.done(&["ls"]).len(), backup["blocks"]);
         for (other, setting) in settings.iter().enumerate().filter(|(other, _)| [2, 3].contains(&other.abs_diff(round)))
         {
@@ -155,8 +156,9 @@ fn backups_under_writes_collection_and_a_killed_leader_have_the_state_of_their_p
 fn a_deleted_root_returns_with_its_pins() {
     let trio = Trio::start();
     let root = fill(&trio);
-    let pins = trio.done(&["pin", "ls", &root]);
     let id = text(&trio.done(&["backup", "create", "safe"])[0]["id"]);
+    trio.done(&["ref", "rm", "www"]);
+    let pins = trio.done(&["pin", "ls", &root]);
     trio.done(&["pin", "rm", &root]);
     trio.done(&["gc", "--remove"]);
     assert_eq!(trio.run(&["has", &root]).code, 3);

@@ -132,7 +132,8 @@ fn a_lost_block_is_listed_with_its_pins_and_references_and_heals_when_added_agai
 
     assert_says(&node.run(&["scrub"]), 1, "no good copy at any member");
     let [_, lost] = node.run(&["scrub", "--json"]).objects().try_into().unwrap();
-    assert_eq!(lost["pins"], json!([{ "cid": root, "name": "" }, { "cid": root, "name": "photos" }]));
+    let pins = ["", "blockraft/ref/site", "photos"].map(|name| json!({ "cid": root, "name": name }));
+    assert_eq!(lost["pins"], json!(pins));
     assert_eq!((&lost["references"], &lost["lost"]), (&json!(["site"]), &json!(true)));
     assert_says(&node.run(&["status"]), 0, "no good copy of 1 ");
     assert_says(&node.run(&["status", "--check"]), 8, "degraded: node 1 gets no good copy");

@@ -65,7 +65,7 @@ fn advice_works_when_pasted_whatever_the_name() {
 }
 
 #[test]
-fn the_hint_for_a_kept_version_spares_newer_versions_unlike_keep_0() {
+fn the_hint_for_a_kept_version_spares_newer_versions_and_keep_0_the_current_one() {
     let node = LoneNode::start();
     let files = versions(&node, "my data");
     let [one, two, three] = &files;
@@ -78,11 +78,9 @@ fn the_hint_for_a_kept_version_spares_newer_versions_unlike_keep_0() {
         assert_eq!(survivors(&node, &files), left, "{refused:?}");
     }
 
-    // The negative control is the hint of release 0.3.0.
     let said = typed(&node, "blockraft ref keep 'my data' 0");
-    assert_eq!(removed(&said), [format!("recursive pin 'blockraft/ref/my data' of {three}")]);
-    assert!(said.contains("warning: the current version"), "{said}");
-    assert_eq!(survivors(&node, &files), [false; 3]);
+    assert_eq!(removed(&said), [""; 0]);
+    assert_eq!(survivors(&node, &files), [false, false, true]);
 }
 
 #[test]

@@ -159,7 +159,7 @@ fn overdue_pins_can_be_listed_and_renewed_during_a_pause() {
         node.done(&["pin", "expire", "1ms", "--owner", owner, "--name", "lease", cid]);
     }
     let missed = node.run(&["pin", "expire", "never", &renewed]);
-    assert!(missed.code == 3 && missed.stderr.contains("--owner alice --name 'lease'"), "{}", missed.stderr);
+    assert!(missed.code == 3 && missed.stderr.contains("--owner alice --name lease"), "{}", missed.stderr);
     assert_eq!(node.done(&["pin", "expire", "1d", "--overdue", "--owner", "alice"]).len(), 1);
     assert_eq!(node.run(&["pin", "ls", "--overdue", "--quiet"]).text().trim(), dropped);
     node.done(&["config", "set", "pin_expiry_paused", "false"]);
@@ -209,7 +209,8 @@ fn deploys_free_older_versions_and_a_site_keeps_the_current_one() {
     node.done(&["config", "unset", "http_sites"]);
     wait_until("the end of the site", PATIENCE, || node.done(&["ref", "keep", "www"])[0]["site"] == false);
     assert_eq!(pinned(&node), [two]);
-    node.done(&["ref", "keep", "www", "0"]);
+    assert_eq!(node.run(&["ref", "keep", "www", "0"]).text(), "www  keeps 1\n");
+    node.done(&["ref", "rm", "www"]);
     assert_eq!(pinned(&node), [""; 0]);
 }
 

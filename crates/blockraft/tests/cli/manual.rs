@@ -113,7 +113,10 @@ fn the_commands_that_take_data_from_kubo_work() {
     run_at_home(node.folder(), &format!("{ipfs}\ncid={exported}\n{}", script.replace(KUBO, &address)));
     let found = node.run(&["has", &pinned, &exported, &on_disk.cid(Codec::RAW).to_string()]);
     assert_eq!(found.code, 0, "{}", found.text());
-    assert_eq!(node.run(&["pin", "ls", "--quiet"]).text().trim(), pinned);
+    let pins = node.done(&["pin", "ls", "--long"]);
+    let others = pins.iter().filter(|pin| pin["name"] != "kubo-repository");
+    let roots = Vec::from_iter(others.map(|pin| pin["cid"].as_str().unwrap()));
+    assert!(pins.len() == 2 && roots == [pinned.as_str()], "{pins:?}");
 }
 
 #[test]

@@ -165,6 +165,7 @@ fn a_repository_on_the_disk_gives_its_blocks() {
     assert_eq!(moved.code, 0, "{}", moved.stderr);
     assert!(moved.stderr.contains("3 B in 1 blocks taken over, 1 were there already, 0 left out"), "{}", moved.stderr);
     assert!(moved.stderr.contains("blockraft pin add CID"), "{}", moved.stderr);
+    assert_eq!(node.run(&["gc", "--remove"]).text(), "removed: 0  0 B\n");
     assert_eq!(node.run(&["get", &raw(b"two").to_string()]).stdout, b"two");
 
     shard(b"damaged", b"other");
@@ -181,6 +182,13 @@ fn a_repository_on_the_disk_gives_its_blocks() {
         moved.stderr
     );
     assert!(moved.stderr.contains("more than --block-max allows"), "{}", moved.stderr);
+
+    // Both runs have pinned the same list.
+    let [one, two] = [b"one", b"two"].map(|bytes| raw(bytes).to_string());
+    node.done(&["pin", "add", &one]);
+    node.done(&["pin", "rm", "--name", "kubo-repository", sums["pin"].as_str().unwrap()]);
+    node.done(&["gc", "--remove"]);
+    assert_eq!([&one, &two].map(|cid| node.run(&["has", cid]).code), [0, 3]);
 }
 
 #[test]

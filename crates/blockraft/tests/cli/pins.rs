@@ -173,10 +173,10 @@ fn an_absent_block_leaves_the_file_behind_a_link_as_it_was() {
     fs::write(node.folder().join("target"), "older and longer").unwrap();
     std::os::unix::fs::symlink("target", node.folder().join("link")).unwrap();
     let absent = "bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy";
-    assert_eq!(node.run(&["get", absent, "--output", "link"]).code, 3);
+    assert_eq!(node.run(&["get", absent, "--output", "link", "--force"]).code, 3);
     assert_eq!(fs::read(node.folder().join("target")).unwrap(), b"older and longer");
-    assert_eq!(node.run(&["get", &leaf, "--output", "link"]).code, 0);
-    assert_eq!(fs::read(node.folder().join("target")).unwrap(), b"leaf");
+    assert_eq!(node.run(&["get", &leaf, "--output", "link", "--force"]).code, 0);
+    assert_eq!(fs::read(node.folder().join("link")).unwrap(), b"leaf");
 }
 
 /// An identity CID of a dag-cbor value that is a link to `below`.
@@ -207,7 +207,10 @@ fn a_reference_to_an_identity_root_keeps_the_blocks_below() {
     node.done(&["ref", "set", "www", &root]);
     node.done(&["gc", "--remove"]);
     assert_eq!(node.run(&["has", &leaf]).code, 0);
-    assert_eq!(node.run(&["pin", "ls", &root]).text(), format!("{root}  recursive\n"));
+    node.done(&["pin", "rm", "--nameless", &root]);
+    node.done(&["gc", "--remove"]);
+    assert_eq!(node.run(&["has", &leaf]).code, 0);
+    assert_eq!(node.run(&["pin", "ls", &root]).text(), format!("{root}  recursive  blockraft/ref/www\n"));
     assert_eq!(node.run(&["pin", "add", "bafkqaaa"]).text(), "bafkqaaa  pinned\n");
 }
 
@@ -230,6 +233,7 @@ fn pins_and_references_take_paths() {
     let path = format!("{}/sub", node.run(&["add", "--quiet", "--no-pin", "folder"]).text().trim());
     assert_eq!(node.run(&["pin", "add", &path]).text(), format!("{leaf}  pinned\n"));
     assert_eq!(node.run(&["ref", "set", "site", &path]).text(), format!("{leaf}  site  set, pinned\n"));
+    node.done(&["ref", "rm", "site"]);
     assert_eq!(node.run(&["pin", "rm", &path]).text(), format!("{leaf}  unpinned\n"));
     assert_eq!(node.run(&["pin", "ls"]).text(), "");
 }

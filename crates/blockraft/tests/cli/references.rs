@@ -96,7 +96,6 @@ fn an_upload_for_a_reference_warns_of_what_would_break_a_site() {
     let wrong = "/a /b 301!\n/c /d\ne /f\n";
     for (rules, arguments, warnings) in [
         ("/a /b", "--ref www current/", &[][..]),
-        ("/a /b", "--ref www current", &["current is a symbolic link"]),
         (wrong, "--ref www --quiet s", &["s/_redirects would break a site: line 1", "line 3"]),
         (wrong, "--ref www --json -w s/_redirects", &["line 1", "line 3"]),
         (wrong, "--ref www -w s", &[]),

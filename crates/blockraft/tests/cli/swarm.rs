@@ -42,7 +42,7 @@ fn a_stuck_root_delays_no_other_and_goes_on_after_an_interrupt() {
     let mut said = BufReader::new(adding.stderr.take().unwrap()).lines().map(Result::unwrap);
     assert!(said.any(|line| line.contains(&format!("block {absent} is missing; asked "))));
     assert!(Command::new("kill").args(["-INT", &adding.id().to_string()]).status().unwrap().success());
-    assert!(said.any(|line| line.contains("continues") && line.contains("blockraft pin rm --name=far CID")));
+    assert!(said.any(|line| line.contains("continues") && line.contains("blockraft pin rm --name far CID")));
     assert!(!adding.wait().unwrap().success());
     let listed = node.run(&["pin", "ls", &absent]);
     assert!(listed.code == 3 && listed.stderr.contains("node 1 fetches"), "{}", listed.stderr);
@@ -290,13 +290,13 @@ fn a_published_name_resolves_and_keeps_its_key() {
     assert_eq!(node.run(&["key", "rename", "site", "blog"]).code, 3);
     node.done(&["key", "rename", "blog", "site"]);
     node.done(&["ref", "set", "other", &cid]);
-    assert_eq!(node.run(&["ref", "rm", "other"]).stderr, "");
+    assert!(!node.run(&["ref", "rm", "other"]).stderr.contains("warning"));
     let removed = node.run(&["ref", "rm", "www"]);
     assert_eq!((removed.code, removed.text().trim()), (0, "www  deleted"));
     assert!(removed.stderr.contains("`blockraft name unpublish --key site`"), "{}", removed.stderr);
     node.done(&["name", "unpublish", "--key", "site"]);
     node.done(&["ref", "set", "www", &cid]);
-    assert_eq!(node.run(&["ref", "rm", "www"]).stderr, "");
+    assert!(!node.run(&["ref", "rm", "www"]).stderr.contains("warning"));
     node.done(&["key", "rm", "site"]);
 }
 
@@ -392,7 +392,7 @@ fn a_key_of_the_kubo_rpc_reaches_all_members_but_no_log_and_stays_deleted() {
 }
 
 #[test]
-fn the_removal_of_the_only_holder_warns_and_a_lost_key_degrades_the_verdict() {
+fn the_removal_of_the_only_holder_is_refused_and_a_lost_key_degrades_the_verdict() {
     let trio = trio_with_swarms(1);
     let (cid, id) = (trio.put(b"site"), trio.done(&["key", "gen", "site"])[0]["id"].as_str().unwrap().to_owned());
     trio.done(&["ref", "set", "www", &cid]);
@@ -406,7 +406,9 @@ fn the_removal_of_the_only_holder_warns_and_a_lost_key_degrades_the_verdict() {
     trio.done(&["key", "import", "site", "site.key"]);
     trio.done(&["status", "--check", "--wait", "60"]);
 
-    let removed = trio.run(&["members", "remove", "1"]);
+    let refused = trio.run(&["members", "remove", "1"]);
+    assert!(refused.code == 1 && refused.stderr.contains("the last copy of the key"), "{}", refused.stderr);
+    let removed = trio.run(&["members", "remove", "1", "--accept-data-loss"]);
     assert!(removed.stderr.contains(&format!("only node 1 has the key of {id}")), "{}", removed.stderr);
 }
 

@@ -125,7 +125,7 @@ async fn the_advice_for_a_pause_selects_only_the_unnamed_pin_of_its_owner() {
     large_pin_in(&node, &node.pin_set().of_owner(alice), Label::default()).await;
     assert!(matches!(node.collect(None, 100).await, Err(CollectError::Pinning)));
     let advice = node.collection_pause().await.expect("paused");
-    assert!(advice.ends_with(&format!("blockraft pin rm --owner=alice --nameless {}", cid(root()))), "{advice}");
+    assert!(advice.ends_with(&format!("blockraft pin rm --owner alice --nameless {}", cid(root()))), "{advice}");
     node.shutdown().await;
 }
 
@@ -135,7 +135,7 @@ async fn a_large_pin_pauses_collection_by_name_until_it_lacks_only_absent_blocks
     let pin = large_pin(&node, Label::new("site").expect("short")).await;
     assert!(matches!(node.collect(None, 100).await, Err(CollectError::Pinning)));
     let advice = node.collection_pause().await.expect("paused");
-    assert!(advice.ends_with(&format!("pin {pin}: blockraft pin rm --name='site' {}", cid(root()))), "{advice}");
+    assert!(advice.ends_with(&format!("pin {pin}: blockraft pin rm --name site {}", cid(root()))), "{advice}");
     assert!(matches!(node.pin_set().fill(pin).await, Err(PinError::Incomplete { .. })));
     node.collect(None, 100).await.expect("no pause");
     assert!(!is_there(&node, leaf(1)).await && node.collection_pause().await.is_none());

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use blockraft_backup::{BackupError, OnLack, Search};
 use blockraft_blocks::Cid;
+use blockraft_input::shell::{ShellCommand, word};
 use blockraft_input::shown::escaped;
 use blockraft_server::address;
 use blockraft_server::backup::{RestoreOptions, Restored, Takeover, restore, s3_opener};
@@ -174,10 +175,12 @@ async fn new_node(
     let (data_dir, client_dir) = (folder.display().to_string(), folder.join("client").display().to_string());
     let bucket = bucket_folder.as_ref().map(|folder| format!("\n  blocks: {folder}")).unwrap_or_default();
     let text = format!(
-        "restored {}: {} in {} blocks\n  node 1: blockraft serve --data {data_dir}\n  clients: export BLOCKRAFT_CLIENT={client_dir}{bucket}",
+        "restored {}: {} in {} blocks\n  node 1: {}\n  clients: export BLOCKRAFT_CLIENT={}{bucket}",
         backup.id,
         size::human(backup.bytes),
-        backup.blocks
+        backup.blocks,
+        ShellCommand::new("blockraft serve").option("--data", &data_dir),
+        word(&client_dir)
     );
     let tokens = (!arguments.with_tokens).then_some(TOKENS);
     let keys = if backup.swarm_keys.is_some() { KEYS_NOT_ASKED_FOR } else { NO_KEYS };
@@ -197,7 +200,8 @@ async fn new_node(
         ));
     }
     output.remark(format_args!(
-        "For `serve --members`, all members need the new secret: `blockraft secret --ca {data_dir}` prints it."
+        "For `serve --members`, all members need the new secret: `{}` prints it.",
+        ShellCommand::new("blockraft secret").option("--ca", &data_dir)
     ));
     remarks.into_iter().for_each(|remark| output.remark(remark));
     output.remark(if options.denylists.is_empty() {

@@ -1,5 +1,6 @@
 //! `blockraft backup undo-takeover`.
 
+use blockraft_input::shell::ShellCommand;
 use blockraft_server::backup::{Takeover, s3_opener};
 use clap::Args;
 use serde_json::json;
@@ -31,7 +32,10 @@ pub(super) async fn run(arguments: Arguments, output: &mut Output) -> Result<Exi
     undone.map_err(|error| Failure::failed("undoing the takeover", error.as_ref()))?;
     output.line("undone", || json!({ "outcome": "undone" }))?;
     output.flush()?;
-    output.remark(format_args!("Start the original cluster, and run `blockraft bucket attach {bucket}` on it."));
+    output.remark(format_args!(
+        "Start the original cluster, and run `{}` on it.",
+        ShellCommand::new("blockraft bucket attach").operand(&bucket)
+    ));
     Ok(Exit::Done)
 }
 

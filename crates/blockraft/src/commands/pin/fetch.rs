@@ -8,6 +8,7 @@ use blockraft_catalog::Owner;
 use blockraft_client::{
     Client, FetchOrder, FetchPhase, FetchStatus, PinExtent, PinId, PinOptions, PinOutcome, PinSet, SwarmError,
 };
+use blockraft_input::shell::ShellCommand;
 use blockraft_input::shown::escaped;
 use blockraft_input::value;
 use futures::{StreamExt, stream};
@@ -17,7 +18,6 @@ use crate::commands::pin::outcome::{print_outcome, word_of};
 use crate::exit::{Exit, Failure, causes};
 use crate::output::Output;
 use crate::reach::Reach;
-use crate::shell::shell_word;
 use crate::swarm_failure::exit_of;
 use crate::tally::Tally;
 
@@ -125,17 +125,20 @@ impl Drop for Notice<'_> {
 }
 
 fn advice(options: &PinOptions, owner: Option<&Owner>) -> String {
-    let direct = if options.extent == PinExtent::Direct { " --direct" } else { "" };
-    let name = match options.name.as_str() {
-        "" => " --nameless".to_owned(),
-        name => format!(" --name={}", shell_word(name)),
+    let mut remove = ShellCommand::new("blockraft pin rm");
+    if options.extent == PinExtent::Direct {
+        remove = remove.flag("--direct");
+    }
+    remove = match options.name.as_str() {
+        "" => remove.flag("--nameless"),
+        name => remove.option("--name", name),
     };
-    let list = if owner.is_some() { "--long" } else { "CID" };
-    let owner = owner.map(|owner| format!(" --owner {owner}")).unwrap_or_default();
-    format!(
-        "fetching continues in the cluster: `blockraft pin ls {list}{owner}` shows a fetch, and \
-         `blockraft pin rm{direct}{name}{owner} CID` cancels it"
-    )
+    let list = ShellCommand::new("blockraft pin ls");
+    let (list, remove) = match owner {
+        Some(owner) => (list.flag("--long").option("--owner", owner), remove.option("--owner", owner)),
+        None => (list.operand("CID"), remove),
+    };
+    format!("fetching continues in the cluster: `{list}` shows a fetch, and `{}` cancels it", remove.operand("CID"))
 }
 
 /// The fetch of an incomplete pin, as a sentence and as JSON. `None` without a fetch, and if the node can't tell.
@@ -187,7 +190,7 @@ mod tests {
     #[test]
     fn the_advised_removal_selects_the_pin_of_the_fetch() {
         assert!(advice(&PinOptions::default(), None).contains("pin rm --nameless CID"));
-        assert!(advice(&PinOptions::default().named("a$b"), None).contains("pin rm --name='a$b' CID"));
+        assert!(advice(&PinOptions::default().named("a$b"), None).contains("pin rm --name 'a$b' CID"));
         assert!(
             advice(&PinOptions::default(), Some(&"bob".parse().unwrap())).contains("pin rm --nameless --owner bob CID")
         );

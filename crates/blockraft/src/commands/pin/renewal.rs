@@ -5,7 +5,7 @@ use std::time::Duration;
 use blockraft_blocks::Cid;
 use blockraft_catalog::PinRoot;
 use blockraft_client::{ClusterTime, GraphError, PinEdit, PinExtent, PinOptions, PinRow, PinSearch, PinSet};
-use blockraft_input::shown::escaped;
+use blockraft_input::shell::ShellCommand;
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 use serde_json::json;
 use tokio::time::sleep;
@@ -67,12 +67,17 @@ pub(super) async fn suggest_options(pins: &PinSet, roots: &[Cid], output: &Outpu
 }
 
 fn selector(pin: &PinRow) -> String {
-    let owner = pin.owner.as_ref().map(|owner| format!("--owner {}", owner.escape_debug()));
-    // Tenants choose the names, so they are quoted for the operator's shell.
-    let name =
-        (!pin.name.is_empty()).then(|| format!("--name '{}'", escaped(&pin.name).to_string().replace('\'', r"'\''")));
-    let direct = (pin.extent == PinExtent::Direct).then(|| "--direct".to_owned());
-    Vec::from_iter([owner, name, direct].into_iter().flatten()).join(" ")
+    let mut options = ShellCommand::arguments();
+    if let Some(owner) = &pin.owner {
+        options = options.option("--owner", owner);
+    }
+    if !pin.name.is_empty() {
+        options = options.option("--name", &pin.name);
+    }
+    if pin.extent == PinExtent::Direct {
+        options = options.flag("--direct");
+    }
+    options.to_string()
 }
 
 fn rows(pins: &PinSet) -> impl Stream<Item = Result<PinRow, GraphError>> {

@@ -7,7 +7,8 @@ use blockraft_client::reports::observe;
 use blockraft_client::status::furthest;
 use blockraft_client::{BucketPhase, BucketStatus, Client, PutTimes};
 use blockraft_health::{Names, Observations};
-use blockraft_server::cluster_settings::{differences, is_pin_expiry_paused, token_bypass};
+use blockraft_server::backup::last_backup_lacks_keys;
+use blockraft_server::cluster_settings::{differences, is_pin_expiry_paused};
 use blockraft_server::recorded_names;
 use blockraft_types::NodeId;
 use futures::future::join_all;
@@ -33,8 +34,7 @@ pub(crate) struct Heard {
     /// The settings in which members differ, as sentences.
     pub(crate) differences: Vec<String>,
     pub(crate) is_expiry_paused: bool,
-    /// The warning about members that require no token on loopback, although there are tenants.
-    pub(crate) bypass: Option<String>,
+    pub(crate) backup_lacks_keys: bool,
     pub(crate) recorded: Names,
 }
 
@@ -50,20 +50,20 @@ pub(crate) async fn ask(connection: &ConnectionArguments) -> Result<Heard, Failu
     let put_times = times.filter_map(|(node, times)| Some((node, times.ok()??))).collect();
     let seen = observe(&client, &nodes).await;
     update_statuses(&mut nodes, &seen);
-    let (compared, paused, bypass, recorded) = tokio::join!(
+    let (compared, paused, lacks_keys, recorded) = tokio::join!(
         timeout(COMPARISON_TIME_MAX, differences(&client, &nodes)),
         timeout(COMPARISON_TIME_MAX, is_pin_expiry_paused(&client)),
-        timeout(COMPARISON_TIME_MAX, token_bypass(&client, &nodes)),
+        timeout(COMPARISON_TIME_MAX, last_backup_lacks_keys(&client)),
         recorded_names(&client)
     );
-    let bypass = bypass.ok().and_then(Result::ok).flatten();
     let is_expiry_paused = matches!(paused, Ok(Ok(true)));
+    let backup_lacks_keys = matches!(lacks_keys, Ok(Ok(true)));
     let differences = match compared {
         Ok(Ok(differences)) => differences,
         Ok(Err(_)) | Err(_) => vec!["the members' settings weren't compared: ask again".to_owned()],
     };
     client.close().await;
-    Ok(Heard { nodes, certificate_days, put_times, seen, differences, is_expiry_paused, bypass, recorded })
+    Ok(Heard { backup_lacks_keys, nodes, certificate_days, put_times, seen, differences, is_expiry_paused, recorded })
 }
 
 /// Replaces each status with the later one in the node's report, so that the table agrees with the verdict.

@@ -81,7 +81,8 @@ impl User {
     pub(crate) fn get(&self, blocks: &Blocks, cids: &[String]) -> Result<Trip> {
         let begun = Instant::now();
         let file = self.folder.join("got");
-        let arguments = [Path::new("--output"), &file].into_iter().chain(cids.iter().map(Path::new));
+        let arguments =
+            [Path::new("--force"), Path::new("--output"), &file].into_iter().chain(cids.iter().map(Path::new));
         let (_, failure) = self.run("get", arguments)?;
         let trip = blocks.trip("get", begun, failure);
         if trip.failure.is_none() && fs::read(&file)? != blocks.read()? {
