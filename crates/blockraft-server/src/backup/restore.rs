@@ -14,7 +14,8 @@ use blockraft_backup::{ANCESTOR_REFERENCES, Backup, FORMATION_REFERENCE, Lack, O
 use blockraft_blocks::BlockStore;
 use blockraft_blocks_segment::{Options as SegmentOptions, SegmentStore};
 use blockraft_catalog::dump::DumpImporter;
-use blockraft_catalog::{CatalogState, Label, OnRestore, ReferenceChange, Table, Target};
+use blockraft_catalog::settings_records::cid_of;
+use blockraft_catalog::{CatalogState, Label, OnRestore, ReferenceChange, Reserved, Table, Target};
 use blockraft_catalog_rocksdb::{RocksTable, RocksTableOptions};
 use blockraft_files::StoreAccess;
 use blockraft_log::{Anchor, Batch, LogStore};
@@ -265,8 +266,10 @@ async fn write_catalog(
     let table = RocksTable::create(path, &RocksTableOptions::default()).context("making the catalog")?;
     let mut catalog = RestoredCatalog::open(wrap(table), GROUP, genesis)?;
     let (mut importer, mut pages) = (DumpImporter::new(catalog.importer()), repository.catalog(backup));
+    let mut has_tokens = false;
     while let Some(page) = pages.try_next().await? {
         importer.put(&page)?;
+        has_tokens |= page.references()?.iter().any(|(name, _)| name.starts_with(Reserved::Token.prefix()));
     }
     let left_out: Vec<&str> = OnRestore::KeptWithTokens.prefixes().filter(|_| !options.with_tokens).collect();
     let state = importer.seal(genesis, &left_out)?;
@@ -274,8 +277,27 @@ async fn write_catalog(
     expiry_pause::after_restore(&mut catalog).context("pausing pin expiry")?;
     denylists::replace(&mut catalog, &options.denylists).context("replacing the denylists")?;
     names::raise_sequences(&mut catalog, backup.time).context("raising the sequence numbers of IPNS names")?;
+    if has_tokens && !options.with_tokens {
+        require_tokens(&mut catalog).context("requiring tokens")?;
+    }
     record_ancestor(&mut catalog, backup).context("recording the original cluster")?;
     Ok(catalog)
+}
+
+/// Keeps loopback closed although the tokens may be left out. Backups of release 0.7.0 lack this marker.
+fn require_tokens(catalog: &mut RestoredCatalog) -> Result<(), anyhow::Error> {
+    let name = Label::new(Reserved::TokensRequired.prefix())?;
+    if catalog.reader().reference(&name)?.value.is_some() {
+        return Ok(());
+    }
+    add_reference(catalog, name, Target(cid_of(&())))
+}
+
+fn add_reference(catalog: &mut RestoredCatalog, name: Label, target: Target) -> Result<(), anyhow::Error> {
+    let change = ReferenceChange { name, expected: None, target: Some(target) };
+    let CatalogState { position, chain, .. } = catalog.state();
+    catalog.apply(&[expiry_pause::reference_entry(Anchor { position, chain }, [change])?], |_| None)?;
+    Ok(())
 }
 
 /// Lets the new cluster's backups continue those of the original. Without a formation, there are none to continue.
@@ -284,10 +306,7 @@ fn record_ancestor(catalog: &mut RestoredCatalog, backup: &Backup) -> Result<(),
         return Ok(());
     }
     let name = Label::new(format!("{ANCESTOR_REFERENCES}{}", backup.cluster))?;
-    let change = ReferenceChange { name, expected: None, target: Some(Target::of_record(&backup.position)?) };
-    let CatalogState { position, chain, .. } = catalog.state();
-    catalog.apply(&[expiry_pause::reference_entry(Anchor { position, chain }, [change])?], |_| None)?;
-    Ok(())
+    add_reference(catalog, name, Target::of_record(&backup.position)?)
 }
 
 /// Makes a log that is compacted up to `state`.

@@ -53,7 +53,7 @@ impl IdentityPolicy for ObservedPolicy {
 /// A node gets its id from a committed configuration, so such a peer belongs to another history. While this cluster still
 /// has its `first` members, the other history is the longer one. After a forced recovery it might be an abandoned one.
 pub(crate) async fn guard(node: Node, first: Membership, mut highest_peer: watch::Receiver<NodeId>) {
-    let has_changed = |in_force: &InForce| !in_force.membership.members().eq(first.members());
+    let has_changed = |in_force: &InForce| differs(&first, &in_force.membership);
     let mut memberships = node.memberships();
     let unknown_peer = async {
         let peer = highest_peer.wait_for(|peer| *peer >= first.next_id()).await.map(|peer| *peer).ok()?;
@@ -76,7 +76,24 @@ pub(crate) async fn guard(node: Node, first: Membership, mut highest_peer: watch
     }
 }
 
+/// A cluster that has grown and shrunk again has its first members, but has assigned further ids.
+fn differs(first: &Membership, current: &Membership) -> bool {
+    !current.members().eq(first.members()) || current.next_id() != first.next_id()
+}
+
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// How long a configuration that a read has waited for may take to reach the node's watchers.
 const PUBLICATION_TIMEOUT: Duration = Duration::from_millis(250);
+
+#[cfg(test)]
+mod tests {
+    use super::{Incarnation, Membership, NodeId, differs};
+
+    #[test]
+    fn a_cluster_that_has_added_and_removed_a_member_is_no_longer_new() {
+        let first = Membership { voters: [(NodeId(1), Incarnation(1))].into(), ..Membership::default() };
+        assert!(!differs(&first, &first));
+        assert!(differs(&first, &Membership { removed_through: NodeId(2), ..first.clone() }));
+    }
+}

@@ -99,7 +99,11 @@ impl RecoveryGuard {
             asking.push(timeout(REPORT_TIMEOUT, self.report_at(address, &credentials)));
         }
         while let Some(answer) = asking.next().await {
-            if let Some(other) = answer.ok().flatten().filter(|other| Observations::has_undone(other, &own)) {
+            // One old member without a quorum must not stop the only cluster that works.
+            if let Some(other) = answer.ok().flatten()
+                && Observations::has_undone(&other, &own)
+                && other.group().is_some_and(|group| group.leader.is_some())
+            {
                 return Some(other.status.node);
             }
         }

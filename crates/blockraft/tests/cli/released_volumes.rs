@@ -72,6 +72,22 @@ fn the_backups_and_checkpoints_of_4f7a993_restore_its_state_and_token() {
     }
 }
 
+#[test]
+fn a_backup_of_fb72db49_that_is_restored_without_its_tokens_still_requires_one() {
+    let archive = Archive::unpack("fb72db49");
+    archive.run(&format!("backup restore backups --data restored --address {}", free_addresses(1).remove(0)));
+    let server = archive.runtime.block_on(archive.builder("restored").start()).unwrap();
+    let found = archive.runtime.block_on(server.node().references(
+        "blockraft/token".to_owned(),
+        None,
+        10,
+        Consistency::Linearizable,
+    ));
+    let names = Vec::from_iter(found.unwrap().value.references.into_iter().map(|(name, _)| name.to_string()));
+    assert_eq!(names, ["blockraft/tokens-required"]);
+    archive.stop(vec![server]);
+}
+
 struct Archive {
     runtime: Runtime,
     network: Network,
