@@ -14,7 +14,7 @@ use crate::observation::Observations;
 pub enum RemovalVerdict {
     /// The remaining members have everything that the removed ones may have.
     Safe,
-    /// No loss is known, but no remaining member has shown yet that it has all blocks.
+    /// No loss is known, but no remaining member has shown yet that it has all blocks, or which keys it has.
     Undecided,
     /// The removed members may have the last copy of something, for this reason.
     LastCopy(String),
@@ -60,10 +60,16 @@ pub fn can_remove(seen: &Observations, removed: &BTreeSet<NodeId>, applied: LogI
             "{who} may have the last good copy of {blocks} {noun} that node {node} lacks"
         ));
     }
-    if let Some(keys) = first_and_count(&last_keys(seen, view, &leaving)) {
-        return RemovalVerdict::LastCopy(format!("{who} may have the last copy of the key of {keys}"));
+    // A member whose swarm has just started reports no keys yet. It may have all of them, or none.
+    let reports_keys = |node: &NodeId| seen.report(*node).is_some_and(|report| report.keys.is_some());
+    let mut known = view.clone();
+    known.members.retain(|member| leaving.contains(&member.node) || reports_keys(&member.node));
+    match first_and_count(&last_keys(seen, &known, &leaving)) {
+        Some(_) if staying.iter().any(|node| seen.is_up(*node) && !reports_keys(node)) => RemovalVerdict::Undecided,
+        Some(keys) => RemovalVerdict::LastCopy(format!("{who} may have the last copy of the key of {keys}")),
+        None if has_blocks && staying.iter().any(reports_keys) => RemovalVerdict::Safe,
+        None => RemovalVerdict::Undecided,
     }
-    if has_blocks { RemovalVerdict::Safe } else { RemovalVerdict::Undecided }
 }
 
 /// The keys that no remaining member has, except those that the leaving members report as missing too.

@@ -22,8 +22,9 @@ pub enum MembersError {
         /// What would be lost.
         reason: String,
     },
-    /// Nothing was changed, because no remaining member has shown in time that it has all blocks. Repeat the request.
-    #[error("no remaining member has confirmed within {within:?} that it has all blocks")]
+    /// Nothing was changed, because no remaining member has shown in time that it has all blocks and IPNS keys.
+    /// Repeat the request.
+    #[error("no remaining member has confirmed within {within:?} that it has all blocks and IPNS keys")]
     CopiesUnconfirmed {
         /// How long the node waited.
         within: Duration,

@@ -12,6 +12,14 @@ fn verdict(seen: &Observations) -> RemovalVerdict {
     can_remove(seen, &[NodeId(3)].into(), LAST.index)
 }
 
+fn without_swarms() -> Observations {
+    let mut seen = cluster(&[Voter; 3]);
+    for node in 1..=3 {
+        report(&mut seen, node).keys = Some(KeyReport::NoSwarm);
+    }
+    seen
+}
+
 fn lose_block(seen: &mut Observations, node: usize) {
     let health = health(seen, node);
     health.unrepairable = 1;
@@ -21,7 +29,7 @@ fn lose_block(seen: &mut Observations, node: usize) {
 
 #[test]
 fn a_dead_member_can_be_removed_while_one_other_has_all_blocks() {
-    let mut seen = cluster(&[Voter; 3]);
+    let mut seen = without_swarms();
     stop(&mut seen, 3);
     assert_eq!(verdict(&seen), Safe);
     lose_block(&mut seen, 1);
@@ -32,7 +40,7 @@ fn a_dead_member_can_be_removed_while_one_other_has_all_blocks() {
 
 #[test]
 fn a_block_that_the_others_lack_counts_unless_the_member_lacks_it_too() {
-    let mut seen = cluster(&[Voter; 3]);
+    let mut seen = without_swarms();
     lose_block(&mut seen, 1);
     lose_block(&mut seen, 2);
     assert!(matches!(verdict(&seen), LastCopy(_)));
@@ -45,7 +53,7 @@ fn a_block_that_the_others_lack_counts_unless_the_member_lacks_it_too() {
 
 #[test]
 fn members_that_still_search_for_missing_blocks_decide_nothing() {
-    let mut seen = cluster(&[Voter; 3]);
+    let mut seen = without_swarms();
     health(&mut seen, 1).lacks_copies = true;
     health(&mut seen, 2).lacks_copies = true;
     assert_eq!(verdict(&seen), Undecided);
@@ -55,7 +63,7 @@ fn members_that_still_search_for_missing_blocks_decide_nothing() {
 fn a_key_that_the_others_lack_counts_unless_the_member_lacks_it_too() {
     let lacks = || Some(KeyReport::Lacks(vec![LackingKey::new("k51".to_owned(), true)]));
     let refusal = LastCopy("node 3 may have the last copy of the key of the IPNS name k51".to_owned());
-    let mut seen = cluster(&[Voter; 3]);
+    let mut seen = without_swarms();
     report(&mut seen, 1).keys = lacks();
     report(&mut seen, 2).keys = lacks();
     report(&mut seen, 3).keys = Some(KeyReport::Lacks(Vec::new()));
@@ -66,4 +74,24 @@ fn a_key_that_the_others_lack_counts_unless_the_member_lacks_it_too() {
     assert_eq!(verdict(&seen), refusal);
     report(&mut seen, 2).keys = Some(KeyReport::Lacks(Vec::new()));
     assert_eq!(verdict(&seen), Safe);
+}
+
+#[test]
+fn a_member_without_a_key_report_is_not_trusted_to_have_a_key() {
+    let lacks = || Some(KeyReport::Lacks(vec![LackingKey::new("k51".to_owned(), true)]));
+    let has_all = || Some(KeyReport::Lacks(Vec::new()));
+    for (reports, expected) in [
+        ([None, None, has_all()], Undecided),
+        ([None, lacks(), has_all()], Undecided),
+        ([None, lacks(), None], Undecided),
+        ([None, has_all(), has_all()], Safe),
+        ([None, lacks(), lacks()], Safe),
+        ([None, Some(KeyReport::NoSwarm), Some(KeyReport::NoSwarm)], Safe),
+    ] {
+        let mut seen = without_swarms();
+        for (node, keys) in (1..).zip(&reports) {
+            report(&mut seen, node).keys.clone_from(keys);
+        }
+        assert_eq!(verdict(&seen), expected, "{reports:?}");
+    }
 }
