@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use blockraft_objects::{ObjectError, ObjectStore};
+use blockraft_objects::{ErrorKind, ObjectError, ObjectStore};
 use blockraft_packs::index::Index;
 use blockraft_packs::layout::read;
 use blockraft_packs::manifest::Recheck;
@@ -31,7 +31,7 @@ pub(crate) struct Rechecked {
     pub(crate) inventory: Option<Arc<Inventory>>,
 }
 
-/// What to do about a pack that the store can't read, although the store has no outage.
+/// What to do about a pack that the store can't read, although the store has no outage and doesn't refuse the request.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum OnUnreadable {
     Fail,
@@ -120,15 +120,20 @@ impl Repository {
 async fn read_pack(store: &dyn ObjectStore, pack: Pack, on_unreadable: OnUnreadable) -> Result<Bytes, ObjectError> {
     let key = pack.id.pack_key();
     match read(store, &key, 0..pack.bytes).await {
-        Err(error) if on_unreadable == OnUnreadable::DropBlocks && !error.is_outage() => {}
+        Err(error) if on_unreadable == OnUnreadable::DropBlocks && may_be_damage(&error) => {}
         result => return result.map(Option::unwrap_or_default),
     }
     // The pack is to blame only if it fails again, while the store serves another object.
     read(store, &pack.id.index_key(), 0..1).await?;
     match read(store, &key, 0..pack.bytes).await {
-        Err(error) if !error.is_outage() => Ok(Bytes::new()),
+        Err(error) if may_be_damage(&error) => Ok(Bytes::new()),
         result => result.map(Option::unwrap_or_default),
     }
+}
+
+/// A refused pack, such as one with wrong permissions or in an archive class, is probably intact, and older backups need it.
+fn may_be_damage(error: &ObjectError) -> bool {
+    !error.is_outage() && error.kind() != ErrorKind::Refused
 }
 
 /// The numbers of the packs that are due at `time`, and the record of that choice.

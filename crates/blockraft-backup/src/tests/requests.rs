@@ -84,7 +84,7 @@ async fn a_long_backup_needs_no_right_to_delete() {
 }
 
 #[tokio::test]
-async fn a_backup_replaces_an_unreadable_pack_but_blames_no_pack_for_an_outage() {
+async fn a_backup_replaces_an_unreadable_pack_but_blames_no_pack_for_an_outage_or_a_refusal() {
     let store = MemoryObjects::new();
     let mut cluster = Cluster::with(1..4);
     repository(&store).create(&mut cluster).await.unwrap();
@@ -94,8 +94,10 @@ async fn a_backup_replaces_an_unreadable_pack_but_blames_no_pack_for_an_outage()
         Repository::new(line(&store, move |verb, key| (verb == "get" && key == pack).then(|| error.clone())))
     };
     let indexes = objects(&store, "indexes").await;
-    assert!(matches!(failing(ObjectError::outage("busy")).create(&mut cluster).await, Err(BackupError::Store(_))));
-    assert_eq!(objects(&store, "indexes").await, indexes);
+    for error in [ObjectError::outage("busy"), ObjectError::new(ErrorKind::Refused, "access denied")] {
+        assert!(matches!(failing(error).create(&mut cluster).await, Err(BackupError::Store(_))));
+        assert_eq!(objects(&store, "indexes").await, indexes);
+    }
 
     let with_bad_sector = failing(ObjectError::new(ErrorKind::Unavailable, "input/output error"));
     let created = with_bad_sector.create(&mut cluster).await.unwrap();
