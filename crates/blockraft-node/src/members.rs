@@ -153,6 +153,15 @@ impl Node {
         loop {
             match can_remove(&health.observations, removed, applied) {
                 RemovalVerdict::Safe => return Ok(()),
+                // A member that is cut off can't see the others' copies, so the client should ask another one.
+                RemovalVerdict::LastCopy(_) | RemovalVerdict::Undecided if self.current_leader().is_none() => {
+                    if Instant::now() >= deadline {
+                        let superseded = self.superseded_by().map(|by| MembersObstacle::Superseded { by });
+                        let reason = superseded.unwrap_or(MembersObstacle::NoLeader);
+                        return Err(MembersError::NotYet { within: self.shared.request_timeout, reason });
+                    }
+                    sleep(PAUSE).await;
+                }
                 RemovalVerdict::LastCopy(reason) if Instant::now() >= refusal_time => {
                     return Err(MembersError::LastCopy { reason });
                 }
@@ -191,3 +200,26 @@ const COPY_WAIT: Duration = Duration::from_secs(2);
 
 /// How long to wait before looking again at what holds up a change.
 const PAUSE: Duration = Duration::from_millis(100);
+
+#[cfg(test)]
+mod tests {
+    use blockraft_peers::MembersObstacle;
+    use blockraft_types::NodeId;
+    use futures::future::join_all;
+
+    use crate::members_error::MembersError;
+    use crate::node::Node;
+    use crate::scrub::tests::cluster;
+    use crate::testing::settle::until;
+    use crate::testing::virtual_time;
+
+    #[tokio::test(crate = "virtual_time")]
+    async fn a_member_that_is_cut_off_reports_no_leader_instead_of_unconfirmed_copies() {
+        let (nodes, _stores) = cluster(3, 1).await;
+        join_all(nodes[1..].iter().map(Node::shutdown)).await;
+        until(async || nodes[0].current_leader().is_none()).await;
+        let removed = nodes[0].remove_member(NodeId(1)).await;
+        assert!(matches!(removed, Err(MembersError::NotYet { reason: MembersObstacle::NoLeader, .. })), "{removed:?}");
+        nodes[0].shutdown().await;
+    }
+}

@@ -19,4 +19,4 @@ mod packs;
 pub(crate) mod state;
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

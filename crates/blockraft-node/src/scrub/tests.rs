@@ -35,7 +35,7 @@ fn name(number: usize) -> Multihash {
 }
 
 /// Members that all have `blocks` blocks of 32 KiB.
-async fn cluster(members: u64, blocks: usize) -> (Vec<Node>, Vec<Arc<MemoryStore>>) {
+pub(crate) async fn cluster(members: u64, blocks: usize) -> (Vec<Node>, Vec<Arc<MemoryStore>>) {
     cluster_over(members, blocks, |store| store).await
 }
 
