@@ -274,7 +274,7 @@ impl Node {
 
     /// Deletes blocks concurrently, with separate results in the order given.
     pub async fn delete_many(&self, multihashes: Vec<Multihash>) -> Vec<Result<Written, WriteError>> {
-        if let Err(error) = self.hold_all_references().await {
+        if let Err(error) = self.prepare_deletion(&multihashes).await {
             return vec![Err(error); multihashes.len()];
         }
         let delete = |multihash| self.delete(multihash);
@@ -293,7 +293,7 @@ impl Node {
 
     /// Deletes blocks concurrently as commands of a session, numbered like [`put_many_in`](Self::put_many_in).
     pub async fn delete_many_in(&self, turn: Turn, multihashes: Vec<Multihash>) -> Vec<Result<Written, WriteError>> {
-        if let Err(error) = self.hold_all_references().await {
+        if let Err(error) = self.prepare_deletion(&multihashes).await {
             return vec![Err(error); multihashes.len()];
         }
         let delete = |(number, multihash)| self.delete_in(turn.plus(number), multihash);

@@ -35,6 +35,13 @@ impl Reader {
         Ok(pause.is_none().then_some(names))
     }
 
+    /// Whether an incomplete pin may need one of these blocks.
+    pub(crate) async fn may_need_any(&self, names: &[Multihash]) -> Result<bool, ReadError> {
+        let mut unneeded = BTreeSet::from_iter(names.iter().copied());
+        let pause = self.collection.guard.spare(self, &mut unneeded).await.map_err(|error| self.unfollowed(&error))?;
+        Ok(pause.is_some() || names.iter().any(|name| !unneeded.contains(name)))
+    }
+
     /// The pins that were removed before this call and still hold blocks.
     pub(crate) async fn releasing_pins(&self) -> Result<Answer<Vec<PinId>>, ReadError> {
         let position = self.look_up(Consistency::Linearizable, CatalogReader::cluster_version).await?.position;

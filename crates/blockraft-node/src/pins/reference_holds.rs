@@ -9,16 +9,16 @@
 
 use core::time::Duration;
 
-use blockraft_blocks::{Cid, Codec};
+use blockraft_blocks::{Cid, Codec, Multihash};
 use blockraft_catalog::{
     CatalogReader, Label, LifetimeCommand, NewPin, Notes, PinId, PinMode, PinPhase, RequestCommand, Reserved, RowError,
 };
 use blockraft_keeper::Rows;
 use blockraft_member::consistency::Consistency;
-use blockraft_member::write_error::WriteError;
+use blockraft_member::write_error::{Obstacle, WriteError};
 use blockraft_types::NodeId;
 use futures::future::{BoxFuture, join_all};
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::node::Node;
 
@@ -37,7 +37,30 @@ impl Node {
         })
     }
 
-    /// Pins the target of each reference that doesn't keep it yet. Call it before deleting blocks.
+    /// Waits until deleting these blocks can't take the content of a reference.
+    ///
+    /// The pin of a large target fills for longer than a request works on it, so this obeys the same guard as GC.
+    pub(crate) fn prepare_deletion<'a>(&'a self, names: &'a [Multihash]) -> BoxFuture<'a, Result<(), WriteError>> {
+        Box::pin(async move {
+            let (reader, within) = (&self.shared.reader, self.shared.request_timeout);
+            if matches!(has_user_references(&reader.rows), Ok(false)) {
+                return Ok(());
+            }
+            let deadline = Instant::now() + within;
+            self.hold_all_references().await?;
+            while reader.may_need_any(names).await.map_err(|error| self.unread(&error))? {
+                if Instant::now() >= deadline {
+                    // Clients of every release retry later after this obstacle.
+                    let reason = Obstacle::Overloaded;
+                    return Err(WriteError::NotProposed { within, reason, leader: self.current_leader() });
+                }
+                sleep(GUARD_PAUSE).await;
+            }
+            Ok(())
+        })
+    }
+
+    /// Pins the target of each reference that doesn't keep it yet. Call it before collecting blocks.
     pub(crate) fn hold_all_references(&self) -> BoxFuture<'_, Result<(), WriteError>> {
         Box::pin(async move {
             let (reader, next_search) = (&self.shared.reader, &self.shared.collection.next_reference_search);
@@ -98,7 +121,7 @@ impl Node {
             let Some(version) = version else { return Ok(()) };
             let pin = self.gradual_pin(version, Consistency::Local).await.map_err(unread)?.value;
             if pin.is_some_and(|pin| pin.phase == PinPhase::Filling) {
-                // The keeper does the rest, and adds missing blocks once they arrive. GC spares the DAG meanwhile.
+                // The keeper does the rest, and adds missing blocks once they arrive. GC and deletions spare the DAG meanwhile.
                 let _keeper_continues = self.advance_pin(version, FILL_TIME).await;
                 // The guard of GC and the caller's next local read have to see the pin.
                 let reader = &self.shared.reader;
@@ -174,6 +197,9 @@ const ROUND_TRIPS: u32 = 8;
 
 /// How long a request works on the pin of a target, about.
 const FILL_TIME: Duration = Duration::from_secs(1);
+
+/// How long a deletion waits before it asks the guard again.
+const GUARD_PAUSE: Duration = Duration::from_millis(100);
 
 const PAGE: usize = 256;
 const HOLDS_AT_ONCE: usize = 32;

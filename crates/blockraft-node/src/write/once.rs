@@ -61,7 +61,7 @@ impl Node {
     /// # Errors
     /// See [`WriteError`].
     pub async fn delete_once(&self, multihash: Multihash) -> Result<Written, WriteError> {
-        self.hold_all_references().await?;
+        self.prepare_deletion(&[multihash]).await?;
         self.command_once(None, Command::Delete { multihash }).await
     }
 

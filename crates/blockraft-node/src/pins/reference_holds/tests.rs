@@ -9,7 +9,7 @@ use blockraft_wire::client::UnpinOptions;
 
 use crate::gc::collection_policy::{CollectionMode, CollectionPolicy};
 use crate::node::Node;
-use crate::pins::graph::tests::{block, is_there, leaf, lone_node};
+use crate::pins::graph::tests::{block, file, is_there, leaf, lone_node};
 use crate::testing::settle::until;
 use crate::testing::virtual_time;
 
@@ -49,6 +49,24 @@ async fn deletions_spare_the_references_of_an_earlier_release() {
     let deleted = node.delete_many(vec![leaf(2).multihash, leaf(3).multihash]).await;
     let outcomes = Vec::from_iter(deleted.into_iter().map(|written| written.unwrap().outcome));
     assert_eq!(outcomes, [Outcome::HeldByPin, Outcome::Deleted]);
+    node.shutdown().await;
+}
+
+#[tokio::test(crate = "virtual_time")]
+async fn a_deletion_waits_for_the_incomplete_pin_of_a_reference() {
+    let node = node_with_blocks().await;
+    let (root, blocks) = file();
+    let name = *blocks[0].multihash();
+    for content in blocks {
+        node.put(content).await.unwrap();
+    }
+    let target = Some(Target(Cid::v1(root.codec, root.multihash)));
+    let change = ReferenceChange { name: label("www"), expected: None, target };
+    node.once(None, RequestCommand::ChangeReference(change).into()).await.unwrap();
+    // The mark opens the pin, and leaves the filling to the leader.
+    node.with_site_mark(&label("www"), async {}).await.unwrap();
+    until(async || node.delete_once(name).await.is_ok()).await;
+    assert!(node.has(name, Consistency::Linearizable).await.unwrap().value);
     node.shutdown().await;
 }
 
