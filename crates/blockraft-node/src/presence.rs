@@ -7,16 +7,16 @@ use core::time::Duration;
 use std::collections::BTreeSet;
 
 use blockraft_blocks::{Codec, Multihash};
-use blockraft_catalog::{Lack, Missing, PinId, PinMode, PinRoot, Row, Vertex};
+use blockraft_catalog::{CatalogReader, Lack, Missing, PinId, PinMode, PinRoot, Row, Vertex};
 use blockraft_member::consistency::Consistency;
-use blockraft_types::LogIndex;
+use blockraft_types::{LogIndex, Position};
 use blockraft_wire::client::StoreHealth;
 use futures::future::{BoxFuture, join_all};
 use tokio::time::Instant;
 
 use crate::answer::Answer;
 use crate::node::Node;
-use crate::pins::graph::PinError;
+use crate::pins::graph::{MISSING_MAX, PinError};
 use crate::read::read_error::ReadError;
 use crate::scrub::state::Verdict;
 
@@ -102,6 +102,39 @@ impl Node {
         if !self.has_lost_blocks() {
             return Ok(Vec::new());
         }
+        let mut lost = Vec::new();
+        for vertex in self.unrepairable_of_pin(pin).await? {
+            if lost.len() >= limit {
+                break;
+            }
+            if self.is_lost(vertex.multihash, Duration::ZERO).await? {
+                lost.push(vertex);
+            }
+        }
+        Ok(lost)
+    }
+
+    /// Fails with [`PinError::Incomplete`] if a pin that was complete at `position` holds lost blocks. Walks no DAG.
+    pub(crate) fn check_pin_intact(&self, pin: PinId, position: Position) -> BoxFuture<'_, Result<(), PinError>> {
+        Box::pin(async move {
+            if !self.has_lost_blocks() {
+                return Ok(());
+            }
+            let consistency = Consistency::Confirmed { at_least: position };
+            self.shared.reader.look_up(consistency, CatalogReader::cluster_version).await?;
+            let mut held = self.unrepairable_of_pin(pin).await?;
+            // The bytes of a stand-in are in the CID.
+            held.retain(|vertex| !PinRoot::any(*vertex).is_stand_in());
+            let lost = self.lost_among(held.iter().map(|vertex| vertex.multihash).collect(), PIN_WAIT).await?;
+            held.retain(|vertex| lost.contains(&vertex.multihash));
+            held.truncate(MISSING_MAX);
+            let missing = Vec::from_iter(held.into_iter().map(|vertex| Missing { vertex, lack: Lack::Block }));
+            if missing.is_empty() { Ok(()) } else { Err(PinError::Incomplete { missing, position }) }
+        })
+    }
+
+    /// The blocks of the scrub's list that a pin holds.
+    async fn unrepairable_of_pin(&self, pin: PinId) -> Result<Vec<Vertex>, ReadError> {
         let names: Vec<Multihash> = self.shared.reader.scrub.borrow().unrepairable().copied().collect();
         let after = preceding(pin).map(|id| (id, Codec(u64::MAX)));
         let held = self.shared.reader.read_aside(move |rows| {
@@ -114,16 +147,7 @@ impl Node {
             }
             Ok(held)
         });
-        let mut lost = Vec::new();
-        for vertex in held.await? {
-            if lost.len() >= limit {
-                break;
-            }
-            if self.is_lost(vertex.multihash, Duration::ZERO).await? {
-                lost.push(vertex);
-            }
-        }
-        Ok(lost)
+        held.await
     }
 
     /// Fails with [`PinError::Incomplete`] if a pin of `root` covers lost blocks, as far as the DAG's links are recorded.
@@ -230,3 +254,6 @@ const PIN_WAIT: Duration = Duration::from_secs(3);
 
 /// Copies that one call examines at once.
 const CHECKS_MAX: usize = 16;
+
+#[cfg(test)]
+mod tests;

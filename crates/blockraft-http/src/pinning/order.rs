@@ -85,6 +85,10 @@ fn refusal_of(error: OrderError, cid: &Cid) -> Refusal {
         OrderError::OtherMeta(pin) => Refusal::bad_request(format!(
             "{cid} is pinned under this name with other `meta`: post to /pins/{pin} to replace that pin, or choose another name"
         )),
+        OrderError::Pin(PinError::Incomplete { .. }) => Refusal::new(
+            StatusCode::CONFLICT,
+            format!("blocks of {cid} are lost, so the pin wasn't replaced: upload them again, and repeat the request"),
+        ),
         OrderError::Pin(PinError::Gone { .. }) => Refusal::new(StatusCode::NOT_FOUND, error.to_string()),
         OrderError::Pin(PinError::OverQuota) => Refusal::new(StatusCode::INSUFFICIENT_STORAGE, error.to_string()),
         OrderError::Pin(PinError::NotAllowed | PinError::OwnerAbsent) => {

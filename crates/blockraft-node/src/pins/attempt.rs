@@ -2,7 +2,9 @@
 
 use core::time::Duration;
 
-use blockraft_catalog::{GraphCommand, GraphOutcome, NewPin, Outcome, PinId, PinMode, PinPhase, RequestCommand};
+use blockraft_catalog::{
+    GraphCommand, GraphOutcome, NewPin, Outcome, PinId, PinMode, PinNames, PinPhase, RequestCommand,
+};
 use blockraft_member::consistency::Consistency;
 use blockraft_member::pin_course::{Filled, PinAnswer, PinCourse, Step};
 use blockraft_types::{Position, Turn};
@@ -13,6 +15,7 @@ use crate::answer::{Answer, Written};
 use crate::node::Node;
 use crate::pins::gradual_pins::PinProgress;
 use crate::pins::graph::{PinError, RELEASE_TIME_MAX};
+use crate::pins::options::extent_of;
 use crate::pins::pin_set::{PinSet, Pinning};
 use crate::write::once::foreign_outcome;
 
@@ -27,14 +30,17 @@ impl PinSet {
         Box::pin(async move {
             let root = request.root;
             let mode = request.mode;
-            // Checking first leaves no pin behind. A large DAG must not take the attempt's time, so the check at the end decides.
+            // Checking first leaves no pin behind, so only the attempt that opens the pin walks the DAG. For a large DAG, the
+            // check at the end decides.
             if self.node.has_lost_blocks()
+                && !self.has_pin(&request).await?
                 && let Ok(checked) = timeout(FIRST_CHECK_TIME_MAX, self.node.check_none_lost(root, mode)).await
             {
                 checked?;
             }
             let (mut course, mut step) = PinCourse::begin(request);
             let (mut position, mut failure) = (Position::ZERO, foreign_outcome().into());
+            let mut filled = None;
             loop {
                 (step, position) = match step {
                     Step::Add(command) => {
@@ -42,6 +48,7 @@ impl PinSet {
                         (course.added(outcome), position)
                     }
                     Step::Fill(pin) => {
+                        filled = Some(pin);
                         match self.node.advance_pin(pin, deadline.saturating_duration_since(Instant::now())).await {
                             Ok(PinProgress::Complete { position }) => (course.filled(pin, Filled::Complete), position),
                             Ok(PinProgress::GoesOn { position, .. }) => (course.filled(pin, Filled::InPart), position),
@@ -66,7 +73,9 @@ impl PinSet {
                         (course.abandoned(outcome), position)
                     }
                     Step::Answer(PinAnswer::Pinned { already }) => {
-                        self.node.check_none_lost(root, mode).await.map_err(PinError::after_first_step)?;
+                        if let Some(pin) = filled {
+                            self.node.check_pin_intact(pin, position).await.map_err(PinError::after_first_step)?;
+                        }
                         let outcome = if already { Outcome::AlreadyPinned } else { Outcome::Pinned };
                         return Ok(Pinning::Done(Written { outcome, position }));
                     }
@@ -76,6 +85,12 @@ impl PinSet {
                 };
             }
         })
+    }
+
+    /// Whether the requested pin exists, complete or not.
+    async fn has_pin(&self, request: &NewPin) -> Result<bool, PinError> {
+        let pins = self.pins_named(request.root, PinNames::Only(request.name.clone())).await?.value;
+        Ok(pins.iter().any(|pin| pin.extent == extent_of(request.mode)))
     }
 
     /// Removes pins by one command. `known` are the selected pins before, whose blocks are given back at once.

@@ -30,10 +30,14 @@ impl PinSet {
     /// An order with the root and name of `old` changes its metadata and expiry in place, and returns `old`.
     ///
     /// # Errors
-    /// See [`OrderError`].
+    /// See [`OrderError`]. [`PinError::Incomplete`] means that the new DAG has lost blocks, and nothing was changed.
     pub async fn place_instead(&self, old: PinId, order: Order) -> Result<PinId, OrderError> {
         let pin = self.get(old, Consistency::Linearizable).await?.filter(|pin| pin.order_id().is_some());
         let pin = pin.ok_or(PinError::Gone { pin: old })?;
+        if !is_same_pin(&order, &pin) {
+            // The catalog would call the new pin complete, and remove the old one.
+            self.node.check_none_lost(PinRoot::for_cid(&order.cid), PinMode::Recursive).await?;
+        }
         let (pins, (tell, told)) = (Self { owner: pin.owner.clone(), ..self.clone() }, oneshot::channel());
         let is_update = is_same_pin(&order, &pin) && !(order.has_meta_of(&pin) && pin.expires == self.expires);
         runtime::spawn(async move {

@@ -1,0 +1,48 @@
+//! Pins of DAGs with a lost block.
+
+use blockraft_catalog::{Lack, Missing, PinMode, Vertex};
+use blockraft_member::consistency::Consistency;
+use blockraft_wire::client::PinOutcome;
+use futures::future::join_all;
+
+use crate::node::Node;
+use crate::pins::graph::PinError;
+use crate::pins::graph::tests::{block, file, leaf, pin};
+use crate::pins::order::OrderError;
+use crate::pins::placing::tests::order;
+use crate::scrub::state::ScrubPolicy;
+use crate::scrub::tests::cluster;
+use crate::testing::settle::until;
+use crate::testing::virtual_time;
+
+#[tokio::test(crate = "virtual_time")]
+async fn a_lost_block_fails_only_its_own_pins_and_replaces_no_pin() {
+    let (nodes, stores) = cluster(1, 1).await;
+    let (node, (root, blocks)) = (&nodes[0], file());
+    let lost = blocks[0].clone();
+    for content in blocks.into_iter().chain([block(1)]) {
+        node.put(content).await.unwrap();
+    }
+    pin(node, root, PinMode::Recursive).await.unwrap();
+    let pins = node.pin_set();
+    let old = pins.place(order(leaf(1))).await.unwrap();
+    pins.fill(old).await.unwrap();
+    assert!(stores[0].damage(lost.multihash()));
+    node.set_scrub_policy(ScrubPolicy::default());
+    until(async || node.has_lost_blocks()).await;
+
+    pin(node, leaf(1), PinMode::Recursive).await.unwrap();
+    let pinned = pin(node, root, PinMode::Recursive).await;
+    let Err(PinError::Incomplete { missing, .. }) = pinned else { panic!("{pinned:?}") };
+    assert!(matches!(
+        missing[..],
+        [Missing { vertex: Vertex { multihash, .. }, lack: Lack::Block }] if multihash == *lost.multihash()
+    ));
+    let replaced = pins.place_instead(old, order(root)).await;
+    assert!(matches!(replaced, Err(OrderError::Pin(PinError::Incomplete { .. }))), "{replaced:?}");
+    assert!(pins.get(old, Consistency::Linearizable).await.unwrap().is_some());
+
+    assert!(node.put_many_once(vec![lost]).await[0].is_ok());
+    assert_eq!(pin(node, root, PinMode::Recursive).await.unwrap(), PinOutcome::AlreadyPinned);
+    join_all(nodes.iter().map(Node::shutdown)).await;
+}
