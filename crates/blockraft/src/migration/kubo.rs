@@ -16,6 +16,7 @@ use tokio::time::timeout;
 
 use crate::commands::pin::failure;
 use crate::commands::pin::outcome::extent_name;
+use crate::commands::status::asked::has_lost_blocks;
 use crate::exit::{Exit, Failure, causes};
 use crate::migration::carrier::{Carrier, Effect, admin_refusal};
 use crate::migration::comparison::{Counterpart, Differences, OwnedPins, compare};
@@ -63,6 +64,8 @@ struct Move<'a> {
     descent: Descent<'a>,
     /// Only a dry run needs these.
     owned: Option<OwnedPins>,
+    /// Whether a dry run must look at the blocks of existing pins too, because some block is lost.
+    checks_existing_pins: bool,
     /// The cluster's time at the start, in milliseconds since 1970.
     started: u64,
 }
@@ -81,7 +84,9 @@ pub(crate) async fn run(
     let (client, mut counts) = (carrier.client, Counts::default());
     let owned = if carrier.effect == Effect::DryRun { Some(Box::pin(OwnedPins::of(client)).await?) } else { None };
     let descent = Descent::new(Sources::new(rpcs, carrier.block_max), carrier);
-    let moving = Move { client, carrier, descent, owned, started: client.cluster_time().await.now() };
+    let checks_existing_pins = carrier.effect == Effect::DryRun && Box::pin(has_lost_blocks(client)).await;
+    let started = client.cluster_time().await.now();
+    let moving = Move { client, carrier, descent, owned, checks_existing_pins, started };
     let moved = carrier.during_import(async {
         moving.all(&mut pins, &mut counts, output).await?;
         let Pins::Kubo(rpc) = from else { return Ok(Exit::Done) };
@@ -226,6 +231,10 @@ impl Move<'_> {
         // In a real run, the catalog makes this comparison when the pin is added.
         if self.owned.as_ref().is_some_and(|owned| !owned.contains(&root, pin)) {
             let found = Counterpart::find(self.client, &root, &options).await?;
+            if found.is_equal && self.checks_existing_pins {
+                let obstacle = self.descent.fetch(vec![root], options.extent, search).await?;
+                return Ok(obstacle.map_or(Outcome::Present, Outcome::Failed));
+            }
             if found.is_equal {
                 return Ok(Outcome::Present);
             }
