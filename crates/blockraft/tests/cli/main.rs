@@ -26,6 +26,8 @@ mod duplicates;
 mod encrypted_backups;
 mod file_arguments;
 mod files;
+mod front_scenarios;
+mod front_table;
 mod gateway;
 mod harness;
 mod health;
