@@ -122,12 +122,13 @@ impl Node {
         change: ReferenceChange,
     ) -> Result<Position, ReferenceError> {
         let may_keep_versions = change.name.version_pin().is_some();
-        let mut command = RequestCommand::ChangeReference(change);
-        // A version takes its time from the author.
-        if may_keep_versions {
-            command = command.by(Author::new(None, self.cluster_time().now()));
-        }
-        let (outcome, position) = self.request(turn, command).await?;
+        let command = RequestCommand::ChangeReference(change);
+        let (outcome, position) = if may_keep_versions {
+            // A version takes its time from the author.
+            Box::pin(self.request_by(Author::new(None, self.cluster_time().now()), turn, command)).await?
+        } else {
+            self.request(turn, command).await?
+        };
         match outcome {
             GraphOutcome::ReferenceMoved => Ok(position),
             GraphOutcome::ReferenceDiffers => Err(ReferenceError::Differs { position }),

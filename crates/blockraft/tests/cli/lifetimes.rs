@@ -40,11 +40,11 @@ fn a_pin_goes_at_its_expiry_with_a_line_in_the_audit_log() {
 fn every_route_renews_an_unnamed_request_in_place_without_quota() {
     let (node, local) = LoneNode::start_with_http();
     let cid = node.put(b"lease");
-    let token = node.run(&["token", "add", "laptop", "--owner", "alice"]);
-    let alice = HttpClient::at(local.address).with_token(token.text().trim());
     let until = |year: u32| json!({ "cid": cid, "meta": { "blockraft.expires": format!("{year}-01-01") } });
     let id = local.request("POST /pins", Some(&until(2100))).done().remove(0)["requestid"].take();
     wait_until("the pin", PATIENCE, || local.request("GET /pins", None).done()[0]["count"] == 1);
+    let token = node.run(&["token", "add", "laptop", "--owner", "alice"]);
+    let alice = HttpClient::at(local.address).with_token(token.text().trim());
     node.done(&["pin", "edit", "--set-owner", "alice", &cid]);
     node.done(&["owner", "set", "alice", "--quota", "1"]);
     let assert_ends = |year: u32| {

@@ -47,7 +47,11 @@ fn the_cluster_of_da2c7b6_keeps_its_state_and_takes_new_pins() {
     let changed = state(&trio, 1);
     assert_ne!(changed, stored, "the comparison notices a change");
     let without_blocks = |state: &str| state.split_once("# pin ls").unwrap().1.to_owned();
-    assert_eq!(without_blocks(&changed).replace(&format!("{v1}  recursive  new\n"), ""), without_blocks(&stored));
+    // The reference has got its pin before the garbage collection.
+    let hold = format!("{SITE}  recursive  blockraft/ref/site\n");
+    assert!(changed.contains(&hold), "{changed}");
+    let earlier = without_blocks(&changed).replace(&format!("{v1}  recursive  new\n"), "").replace(&hold, "");
+    assert_eq!(earlier, without_blocks(&stored));
 
     (1..=3).for_each(|node| trio.kill(node));
     (1..=3).for_each(|node| trio.serve(node));
