@@ -85,10 +85,14 @@ pub(crate) async fn history(
         if is_foreign && !versions.is_empty() {
             continue;
         }
-        let is_pinned = pins.iter().any(|pin| {
+        let keeper = pins.iter().rfind(|pin| {
             let is_visible = caller.owner().is_none_or(|owner| pin.owner.as_ref() == Some(owner));
             pin.keeps_graph() && (is_visible || pin.name.kept_reference() == Some(name.as_str()))
         });
+        let is_pinned = match keeper.and_then(|pin| pin.id) {
+            Some(id) => node.lost_blocks_of_pin(id, 1).await?.is_empty(),
+            None => keeper.is_some(),
+        };
         versions.push(json!({ "cid": cid.to_string(), "time": times.get(&index), "pinned": is_pinned }));
     }
     let body = json!({ "versions": versions });

@@ -6,6 +6,7 @@
 use core::time::Duration;
 use std::collections::BTreeSet;
 
+use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::{Codec, Multihash};
 use blockraft_catalog::{CatalogReader, Lack, Missing, PinId, PinMode, PinRoot, Row, Vertex};
 use blockraft_member::consistency::Consistency;
@@ -14,7 +15,7 @@ use blockraft_wire::client::StoreHealth;
 use futures::future::{BoxFuture, join_all};
 use tokio::time::Instant;
 
-use crate::answer::Answer;
+use crate::answer::{Answer, ListPage};
 use crate::node::Node;
 use crate::pins::graph::{MISSING_MAX, PinError};
 use crate::read::read_error::ReadError;
@@ -84,6 +85,26 @@ impl Node {
         Ok(self.shared.reader.stat(multihash, consistency).await?.value)
     }
 
+    /// As [`list`](Self::list), but without [lost](Self::stat) blocks. A page may be empty without being the last.
+    ///
+    /// # Errors
+    /// As [`get`](Self::get).
+    #[doc(hidden)]
+    pub async fn list_present(
+        &self,
+        after: Option<Multihash>,
+        limit: usize,
+        consistency: Consistency,
+    ) -> Result<Answer<ListPage>, ReadError> {
+        let mut page = self.list(after, limit, consistency).await?;
+        if self.has_lost_blocks() {
+            let names: Vec<Multihash> = page.value.entries.iter().map(|(name, _)| *name).collect();
+            let lost = self.lost_among(names, stat_wait(consistency)).await?;
+            page.value.entries.retain(|(name, _)| !lost.contains(name));
+        }
+        Ok(page)
+    }
+
     /// Whether any block may be lost.
     #[doc(hidden)]
     #[must_use]
@@ -112,6 +133,35 @@ impl Node {
             }
         }
         Ok(lost)
+    }
+
+    /// The pins that hold a lost block. For listings, where one check per pin would cost too much.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    #[doc(hidden)]
+    pub async fn pins_with_lost_blocks(&self) -> Result<BTreeSet<PinId>, ReadError> {
+        if !self.has_lost_blocks() {
+            return Ok(BTreeSet::new());
+        }
+        let names: Vec<Multihash> = self.shared.reader.scrub.borrow().unrepairable().copied().collect();
+        let lost = self.lost_among(names, Duration::ZERO).await?;
+        let pins = self.shared.reader.read_aside(move |rows| {
+            let mut pins = BTreeSet::new();
+            for multihash in lost {
+                let mut after = None;
+                loop {
+                    let page = rows.holders(&multihash, after, LIST_LIMIT_MAX)?.value;
+                    pins.extend(page.items.into_iter().map(|(id, _)| id));
+                    after = page.next;
+                    if after.is_none() {
+                        break;
+                    }
+                }
+            }
+            Ok(pins)
+        });
+        pins.await
     }
 
     /// Fails with [`PinError::Incomplete`] if a pin that was complete at `position` holds lost blocks. Walks no DAG.
@@ -182,8 +232,7 @@ impl Node {
         consistency: Consistency,
     ) -> BoxFuture<'a, Result<(), ReadError>> {
         Box::pin(async move {
-            let wait = if consistency == Consistency::Local { Duration::ZERO } else { STAT_WAIT };
-            let lost = self.lost_among(names.to_vec(), wait).await?;
+            let lost = self.lost_among(names.to_vec(), stat_wait(consistency)).await?;
             for (name, row) in names.iter().zip(rows) {
                 if lost.contains(name) {
                     *row = None;
@@ -236,6 +285,11 @@ impl Node {
     fn is_unrepairable(&self, name: &Multihash) -> bool {
         self.shared.reader.scrub.borrow().is_unrepairable(name)
     }
+}
+
+/// A local read asks no other member.
+fn stat_wait(consistency: Consistency) -> Duration {
+    if consistency == Consistency::Local { Duration::ZERO } else { STAT_WAIT }
 }
 
 /// The greatest id below `pin`.

@@ -214,7 +214,7 @@ async fn stat(served: &Served, multihashes: &[Multihash], consistency: NodeConsi
 
 async fn list(served: &Served, after: Option<Multihash>, limit: u32, consistency: NodeConsistency) -> Done {
     let limit = usize::try_from(limit).unwrap_or(usize::MAX);
-    let page = served.node.list(after, limit, consistency).await.map_err(|error| unread(served, &error))?;
+    let page = served.node.list_present(after, limit, consistency).await.map_err(|error| unread(served, &error))?;
     let position = page.position;
     let listed = |(multihash, row): (Multihash, blockraft_node::Row)| ListedBlock { multihash, length: row.length };
     let mut blocks: Vec<_> = page.value.entries.into_iter().map(listed).collect();

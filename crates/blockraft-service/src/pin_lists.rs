@@ -29,8 +29,10 @@ pub(crate) async fn named(served: &Served, after: Option<PinId>, seen: Position)
     let (set, unread) = (served.node.pin_set(), |error| unread(served, &error));
     let page = set.list_by_id(after.map(stored_id), NAMED_PINS_MAX, Consistency::Confirmed { at_least: seen }).await;
     let mut page = page.map_err(unread)?;
-    page.value.items.retain(|pin| !is_plain(pin));
-    let pins = set.merge_spellings(page.value.items).await.map_err(unread)?.iter().map(named_pin).collect();
+    let damaged = served.node.pins_with_lost_blocks().await.map_err(unread)?;
+    page.value.items.retain(|pin| !is_plain(pin, &damaged));
+    let merged = set.merge_spellings(page.value.items).await.map_err(unread)?;
+    let pins = merged.iter().map(|pin| named_pin(pin, &damaged)).collect();
     Ok((page.position, GraphAnswer::NamedPins { pins, next: page.value.next.map(told_id) }))
 }
 
@@ -38,12 +40,21 @@ pub(crate) async fn cover(served: &Served, multihash: Multihash, after: Option<P
     let (set, unread) = (served.node.pin_set(), |error| unread(served, &error));
     let page = set.covering(multihash, after.map(stored_id), COVER_PAGE).await.map_err(unread)?;
     let Covering { pins, untraced, next, .. } = page.value;
+    let merged = set.merge_spellings(pins).await.map_err(unread)?;
+    let mut damaged = BTreeSet::new();
+    for pin in &merged {
+        if let Some(id) = pin.id
+            && !served.node.lost_blocks_of_pin(id, 1).await.map_err(unread)?.is_empty()
+        {
+            damaged.insert(id);
+        }
+    }
     let covering = |pin: &PinInfo| CoveringPin {
-        pin: named_pin(pin),
+        pin: named_pin(pin, &damaged),
         notes: pin.meta().map(|(key, value)| Note { key: key.to_owned(), value: value.to_owned() }).collect(),
         progress: pin.progress,
     };
-    let pins = set.merge_spellings(pins).await.map_err(unread)?.iter().map(covering).collect();
+    let pins = merged.iter().map(covering).collect();
     Ok((page.position, GraphAnswer::Cover { pins, untraced, next: next.map(told_id) }))
 }
 
@@ -52,10 +63,12 @@ pub(crate) async fn plain(served: &Served, mut after: Option<Multihash>, seen: P
     let consistency = Consistency::Confirmed { at_least: seen };
     let mut pins: Vec<Pin> = Vec::new();
     let mut position = seen;
+    let damaged = served.node.pins_with_lost_blocks().await.map_err(|error| unread(served, &error))?;
     for _ in 0..PIN_SCANS_MAX {
         let page = served.node.pin_set().list(after, consistency).await.map_err(|error| unread(served, &error))?;
         position = page.position;
-        let plain = page.value.items.iter().filter(|pin| is_plain(pin)).map(|pin| (pin.root.vertex(), pin.extent));
+        let plain =
+            page.value.items.iter().filter(|pin| is_plain(pin, &damaged)).map(|pin| (pin.root.vertex(), pin.extent));
         for (root, extent) in plain.collect::<BTreeSet<_>>() {
             // A page ends between two blocks, never between two pins of one block.
             let last = pins.last().map(|pin| pin.root.multihash);
@@ -72,16 +85,21 @@ pub(crate) async fn plain(served: &Served, mut after: Option<Multihash>, seen: P
     Ok((position, GraphAnswer::Pins { pins, next: after }))
 }
 
-fn is_plain(pin: &PinInfo) -> bool {
-    pin.is_complete && pin.name.as_str().is_empty()
+fn is_plain(pin: &PinInfo, damaged: &BTreeSet<catalog::PinId>) -> bool {
+    is_intact(pin, damaged) && pin.name.as_str().is_empty()
 }
 
-fn named_pin(pin: &PinInfo) -> NamedPin {
+/// Whether a pin is complete, and isn't among the `damaged` pins, which hold lost blocks.
+fn is_intact(pin: &PinInfo, damaged: &BTreeSet<catalog::PinId>) -> bool {
+    pin.is_complete && pin.id.is_none_or(|id| !damaged.contains(&id))
+}
+
+fn named_pin(pin: &PinInfo, damaged: &BTreeSet<catalog::PinId>) -> NamedPin {
     NamedPin {
         root: told(pin.root.vertex()),
         extent: pin.extent,
         name: pin.name.to_string(),
-        is_complete: pin.is_complete,
+        is_complete: is_intact(pin, damaged),
     }
 }
 

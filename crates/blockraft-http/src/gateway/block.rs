@@ -66,6 +66,11 @@ async fn send(access: &PublicBlocks, asked: &Asked, cid: &Cid, mut headers: Head
     }
     let (status, range) = announce(&asked.headers, &mut headers, bytes);
     if asked.wants == Wants::HeadersOnly {
+        if let Some(name) = cid.multihash()
+            && access.is_lost(*name).await?
+        {
+            return Err(absent(cid).into());
+        }
         return Ok(headers.finish(status, Body::empty()));
     }
     let Some(name) = cid.multihash().filter(|_| SHORT_BLOCK_BYTES_MAX < bytes) else {

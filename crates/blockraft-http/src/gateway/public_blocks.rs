@@ -62,6 +62,11 @@ impl PublicBlocks {
         length(&self.blocks, name).await
     }
 
+    /// Whether a block that has a [length](Self::length) is lost. For a response that doesn't read the block.
+    pub(crate) async fn is_lost(&self, name: Multihash) -> Result<bool, AccessError> {
+        Ok(self.blocks.node.has_lost_blocks() && self.has_blocks(&[name]).await?.contains(&false))
+    }
+
     /// The cached index of a directory's block. Makes the same checks as a read of the block, except for the bytes.
     pub(crate) async fn cached_index(&self, node: &DirectoryNode) -> Result<Option<Arc<DirectoryIndex>>, AccessError> {
         let Some((name, index)) = node.cid().multihash().zip(self.served.directories.get(node)) else {

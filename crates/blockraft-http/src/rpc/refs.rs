@@ -55,13 +55,13 @@ pub(crate) async fn refs(call: Call) -> Result<Response, Failure> {
     .await
 }
 
-/// Names all blocks. Blocks have no codec by themselves, so all of them are raw here, as in Kubo.
+/// Names all present blocks. Blocks have no codec by themselves, so all of them are raw here, as in Kubo.
 pub(crate) async fn local(call: Call) -> Result<Response, Failure> {
     let (text, node) = (call.cid_text()?, call.node().clone());
     call.stream(Form::Lines, |output| async move {
         let mut after = None;
         loop {
-            let page = node.list(after, PAGE, Consistency::default()).await?.value;
+            let page = node.list_present(after, PAGE, Consistency::default()).await?.value;
             for (multihash, _) in page.entries {
                 output.line(&json!({ "Ref": text.text(&Cid::v1(Codec::RAW, multihash)), "Err": "" })).await?;
             }

@@ -9,6 +9,7 @@ use serde_json::json;
 use tokio::time::{sleep, timeout};
 
 use crate::commands::pin::failure;
+use crate::commands::status::asked::has_lost_blocks;
 use crate::commands::status::asked::reports;
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure};
@@ -139,7 +140,14 @@ async fn how_to_go_on(client: &Client) -> String {
         }
     };
     let _listed_in_part = timeout(SEARCH_TIME, search).await;
-    let found = if found.is_empty() { String::new() } else { format!(", such as {}", found.join(", ")) };
+    let found = if found.is_empty() {
+        String::new()
+    } else if Box::pin(has_lost_blocks(client)).await {
+        // Removing such a pin wouldn't help, and would release its remaining blocks.
+        ", and also pins with lost blocks, which you should keep: `blockraft scrub` names those".to_owned()
+    } else {
+        format!(", such as {}", found.join(", "))
+    };
     format!(
         "{ABOUT_IMPORTS} `blockraft pin ls` marks incomplete pins{found}. Remove one with `blockraft pin rm --name NAME CID` \
          or --nameless, and add --owner if `pin ls --long` shows an owner."

@@ -77,7 +77,6 @@ pub(crate) const PRESENCE_CLAIMS: &[Claim] = &[
     (Rpc, "dag/stat?arg=$ROOT&progress=false", ""),
     (Rpc, "files/stat?arg=/ipfs/$ROOT&with-local=true", r#""Local":true"#),
     (Rpc, "refs/local", "$LEAF"),
-    (Rpc, "pin/ls?arg=$ROOT", "recursive"),
     (Rpc, "pin/verify?verbose=true", r#""Cid":"$ROOT","Ok":true"#),
     (Rpc, "pin/add?arg=$ROOT", ""),
     (PinningService, "GET /pins?cid=$ROOT", r#""status":"pinned""#),
