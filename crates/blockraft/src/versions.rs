@@ -55,7 +55,7 @@ impl Staging {
     }
 }
 
-/// Names a reference that keeps a block. The advised command never unpins a newer version than those with the block.
+/// Names a reference that keeps a block. The last advised command never unpins a newer version than those with the block.
 pub(crate) async fn remark_on_keeper(client: &Client, cid: &Cid, output: &Output) {
     let Some(pins) = covering(client, cid).await else { return };
     let Some(name) = pins.iter().find_map(|pin| pin.name.strip_prefix(VERSION_PINS)) else { return };
@@ -71,7 +71,12 @@ pub(crate) async fn remark_on_keeper(client: &Client, cid: &Cid, output: &Output
     let newer = targets.filter(|root| seen.insert(root.clone())).position(|root| has_block(&root));
     let command = ShellCommand::new("blockraft ref keep").operand(name);
     let advice = match newer {
-        Some(0) | None => format!("`{command}` shows how many versions it keeps"),
+        Some(0) | None => {
+            let removal = ShellCommand::new("blockraft ref rm").operand(name);
+            format!(
+                "`{removal}` deletes the reference and releases it, and `{command}` shows how many versions it keeps"
+            )
+        }
         Some(newer) => format!("`{}` unpins all versions but the newest {newer}, from now on", command.operand(newer)),
     };
     let place = if newer == Some(0) { " in its current version," } else { "" };

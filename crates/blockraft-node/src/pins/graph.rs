@@ -84,8 +84,8 @@ pub enum PinError {
     NoSuccessor,
     /// A reference keeps the pin as one of its versions.
     #[error(
-        "a reference keeps this version, as the pin blockraft/ref/NAME, until newer versions displace it; \
-         `blockraft ref keep NAME` shows how many versions it keeps"
+        "a reference keeps this version until newer versions displace it; find the reference with `blockraft ref ls`, \
+         and move it, or delete it with `blockraft ref rm`"
     )]
     Kept,
     /// The name or the metadata is too long, or uses a reserved key.

@@ -285,8 +285,10 @@ async fn change(arguments: PinArguments, change: Change, output: &mut Output) ->
         exit = exit.max(ended);
     }
     reach.report(roots.len(), output);
-    if let (Change::Remove(_), [cid], Exit::Done | Exit::Failed) = (&change, &roots[..], exit) {
-        remark_on_keeper(&client, cid, output).await;
+    if let (Change::Remove(_), Format::Text, Exit::Done | Exit::Failed) = (&change, output.format(), exit) {
+        for cid in &roots {
+            remark_on_keeper(&client, cid, output).await;
+        }
     }
     if exit == Exit::Absent && matches!(change, Change::Expire(..) | Change::Edit(..)) {
         output.flush()?;
