@@ -9,8 +9,7 @@ use serde_json::json;
 use tokio::time::{sleep, timeout};
 
 use crate::commands::pin::failure;
-use crate::commands::status::asked::has_lost_blocks;
-use crate::commands::status::asked::reports;
+use crate::commands::status::asked::{has_lost_blocks, reports};
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
