@@ -20,7 +20,7 @@ use crate::rpc::batch_failures::BatchFailures;
 use crate::rpc::call::{Call, bytes_of};
 use crate::rpc::cid_text::CidText;
 use crate::rpc::failure::Failure;
-use crate::rpc::follow::block_at;
+use crate::rpc::follow::readable_at;
 use crate::rpc::go_mode::GoMode;
 use crate::rpc::output::{Form, Output};
 
@@ -84,7 +84,7 @@ impl Lister {
     }
 
     async fn entries(&self, path: &str) -> Result<impl Stream<Item = Result<Value, Failure>>, Failure> {
-        let cid = block_at(&self.access, path).await?;
+        let cid = readable_at(&self.access, path).await?;
         let is_directory =
             cid.codec() == Codec::DAG_PB && matches!(open(&self.access, &cid).await?, Content::Directory);
         let mut entries = if is_directory {

@@ -92,8 +92,9 @@ mod tests {
 
     #[test]
     fn a_cluster_that_has_added_and_removed_a_member_is_no_longer_new() {
-        let first = Membership { voters: [(NodeId(1), Incarnation(1))].into(), ..Membership::default() };
+        let first =
+            Membership { voters: [(NodeId(1), Incarnation::from_bytes([1; 16]))].into(), ..Membership::default() };
         assert!(!differs(&first, &first));
-        assert!(differs(&first, &Membership { removed_through: NodeId(2), ..first.clone() }));
+        assert!(differs(&first, &Membership { removed_through: Some(NodeId(2)), ..first.clone() }));
     }
 }

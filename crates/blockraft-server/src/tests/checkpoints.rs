@@ -22,6 +22,7 @@ use super::stored_cluster::{files, stop, until};
 use crate::backup::{RestoreOptions, Restored, Takeover, restore, s3_opener};
 use crate::blocks::BlockStore;
 use crate::location::lasting_address;
+use crate::tests::settle::{WATCHDOG, settle};
 use crate::{Server, ServerError};
 
 /// A cluster with evicted blocks, a pinned file, a reference and a checkpoint.
@@ -157,7 +158,14 @@ async fn a_restored_cluster_changes_no_object_of_its_living_original() {
     let (original, living) = Original::start(Vec::new()).await;
     // At rest, the original has one checkpoint, and changes no object itself.
     let count = |name: &str| fs::read_dir(original.folder.join(name)).unwrap().count();
-    until(|| !living.node().bucket_status().has_changed && (count("manifests"), count("catalogs")) == (1, 1)).await;
+    let is_at_rest = async || {
+        // Background tasks may have changed the catalog since the first checkpoint.
+        if living.node().bucket_status().has_changed {
+            checkpoint(&living).await;
+        }
+        (!living.node().bucket_status().has_changed && (count("manifests"), count("catalogs")) == (1, 1)).then_some(())
+    };
+    settle("one checkpoint of the final state", WATCHDOG, is_at_rest).await;
     let id = original.repository().find(None).await.unwrap().id;
     until(|| original.folder.join("points").join(&id).exists() && count("points") == 1).await;
     let before = objects(&original.folder);
