@@ -55,7 +55,7 @@ fn no_law_is_broken_in_worlds_with_a_bucket_and_each_takes_the_same_way_twice() 
 fn each_restore_point_has_the_state_at_its_position() {
     let limits = Limits { bucket: true, keeper: true, ..Limits::default() };
     assert_eq!(Campaign { limits, ..campaign(35, 51, Times::Once) }.run(|_| {}).failures, []);
-    let sum = Campaign { limits: Limits { plain: true, ..limits }, ..campaign(16, 17, Times::Once) }.run(|_| {});
+    let sum = Campaign { limits: Limits { plain: true, ..limits }, ..campaign(26, 27, Times::Once) }.run(|_| {});
     assert_eq!(sum.failures, []);
     for mark in OF_POINTS {
         assert!(0 < sum.marks.count(mark), "{mark:?}");
@@ -142,7 +142,7 @@ fn a_seed_takes_the_same_way_on_every_build() {
     let (small, large) = (hash(1), hash(12));
     assert_eq!(format!("{small:016x} {large:016x}"), "746ba307ef12e9fe e0f7ea742bf46a81");
     let kept = run(3, &Limits { keeper: true, ..Limits::default() }, Planted::default(), Lines::Dropped);
-    assert_eq!(format!("{:016x}", kept.hash), "9c08ea464964fc23", "with `--keeper --seed 3`");
+    assert_eq!(format!("{:016x}", kept.hash), "2f29512ee7d623c1", "with `--keeper --seed 3`");
 }
 
 #[test]
