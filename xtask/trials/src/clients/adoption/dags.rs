@@ -52,6 +52,8 @@ pub(super) fn check(program: &Path, directory: &Path) -> Result<()> {
     }
 
     ensure!(repository.check_store(&kept, &before).is_err(), "the check missed that blocks are gone");
+    // The label keeps a new group from starting beside this store.
+    fs::remove_file(blocks.join("_OWNER"))?;
     let mut command = Command::new(program);
     command.arg(&blocks).arg(directory.join("control")).args(deleted.keys().map(|root| format!("keep={root}")));
     let error = run(&mut command).err().context("a new group walked the deleted DAGs")?;
