@@ -27,7 +27,8 @@ async fn a_lost_block_fails_only_its_own_pins_and_replaces_no_pin() {
     let pins = node.pin_set();
     let old = pins.place(order(leaf(1))).await.unwrap();
     pins.fill(old).await.unwrap();
-    assert!(stores[0].damage(lost.multihash()));
+    // A small block reaches the store some time after its put.
+    until(async || stores[0].damage(lost.multihash())).await;
     node.set_scrub_policy(ScrubPolicy::default());
     until(async || node.has_lost_blocks()).await;
 

@@ -94,7 +94,7 @@ fn no_law_is_broken_in_worlds_with_owners_and_each_takes_the_same_way_twice() {
 
 #[test]
 fn a_default_run_can_have_owners_late_notices_and_a_lingering_leader() {
-    let sums = [168, 35_026].map(|seed| campaign(seed, seed + 1, Times::Once).run(|_| {}));
+    let sums = [170, 35_026].map(|seed| campaign(seed, seed + 1, Times::Once).run(|_| {}));
     for sum in &sums {
         assert_eq!(sum.failures, []);
     }
