@@ -37,6 +37,10 @@ pub(crate) fn check_cleanup(world: &World, members: &mut Members) -> Result<()> 
 }
 
 fn unpin_all(at: &Endpoint) -> Result<()> {
+    // A reference keeps its content until it is deleted.
+    for reference in at.cli("ref ls case- --consistency linearizable")? {
+        at.cli(&format!("ref rm {}", text(&reference["name"])))?;
+    }
     let pins = at.cli("pin ls")?;
     for (kind, command) in [("recursive", "pin rm"), ("direct", "pin rm --direct")] {
         let roots: Vec<&str> = pins.iter().filter(|pin| pin["type"] == kind).map(|pin| text(&pin["cid"])).collect();
