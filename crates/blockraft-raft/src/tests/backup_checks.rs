@@ -120,14 +120,11 @@ async fn no_backup_is_written_into_the_data_of_any_member() {
     fs::create_dir(root.join("raft/inner")).unwrap();
     fs::create_dir(root.join("store")).unwrap();
     let _store = DataPath::mark(&root.join("store")).unwrap();
-    let mut paths =
-        vec!["raft/blocks.redb", "raft/inner/backup", "store/../raft/backup", "stopped/snapshot", "store/x"];
+    let paths = ["raft/blocks.redb", "raft/inner/backup", "store/../raft/backup", "stopped/snapshot", "store/x"];
     #[cfg(unix)]
-    {
-        std::os::unix::fs::symlink("raft", root.join("link")).unwrap();
-        paths.push("link/backup");
-    }
-    for path in paths.into_iter().map(|path| root.join(path)) {
+    std::os::unix::fs::symlink("raft", root.join("link")).unwrap();
+    let through_link = cfg!(unix).then_some("link/backup");
+    for path in paths.into_iter().chain(through_link).map(|path| root.join(path)) {
         assert_error(&node.backup(&path).await.unwrap_err(), ErrorKind::Invalid, "outside its directory");
         assert!(!path.exists());
     }
