@@ -26,7 +26,8 @@ pub(super) async fn record(client: &Client, backup: &Backup) -> Result<(), Graph
     }
 }
 
-fn target(count: usize) -> Option<Target> {
+/// The record's value for this number of left-out keys.
+pub(super) fn target(count: usize) -> Option<Target> {
     Target::of_record(&(count as u64)).ok().filter(|_| count > 0)
 }
 

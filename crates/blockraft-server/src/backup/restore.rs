@@ -30,7 +30,7 @@ use crate::address::{ip_of, listening_for};
 use crate::backup::denylists;
 use crate::backup::new_bucket::{NewBucket, Takeover};
 use crate::backup::offline_host::RestoredCatalog;
-use crate::backup::{names, unfinished};
+use crate::backup::{left_out_keys, names, unfinished};
 use crate::bucket::opener::DefaultOpener;
 use crate::data_dir::{DataDirError, NodeFile, SWARM_FOLDER, UNFINISHED_RESTORE, UNFORMED_RESTORE, make_new};
 use crate::durable_file;
@@ -280,6 +280,10 @@ async fn write_catalog(
     if has_tokens && !options.with_tokens {
         require_tokens(&mut catalog).context("requiring tokens")?;
     }
+    // A checkpoint is no backup, so the record that it has is still true.
+    if !backup.is_checkpoint {
+        record_left_out_keys(&mut catalog, backup).context("recording the keys that the backup lacks")?;
+    }
     record_ancestor(&mut catalog, backup).context("recording the original cluster")?;
     Ok(catalog)
 }
@@ -293,8 +297,22 @@ fn require_tokens(catalog: &mut RestoredCatalog) -> Result<(), anyhow::Error> {
     add_reference(catalog, name, Target(cid_of(&())))
 }
 
+/// A cluster updates this record only after a backup's dump, so the dumped record describes the backup before.
+fn record_left_out_keys(catalog: &mut RestoredCatalog, backup: &Backup) -> Result<(), anyhow::Error> {
+    let name = Label::new(Reserved::BackupLacksKeys.prefix())?;
+    let expected = catalog.reader().reference(&name)?.value.map(|reference| reference.target);
+    let target = left_out_keys::target(backup.missing_keys.len());
+    if expected == target {
+        return Ok(());
+    }
+    change_reference(catalog, ReferenceChange { name, expected, target })
+}
+
 fn add_reference(catalog: &mut RestoredCatalog, name: Label, target: Target) -> Result<(), anyhow::Error> {
-    let change = ReferenceChange { name, expected: None, target: Some(target) };
+    change_reference(catalog, ReferenceChange { name, expected: None, target: Some(target) })
+}
+
+fn change_reference(catalog: &mut RestoredCatalog, change: ReferenceChange) -> Result<(), anyhow::Error> {
     let CatalogState { position, chain, .. } = catalog.state();
     catalog.apply(&[expiry_pause::reference_entry(Anchor { position, chain }, [change])?], |_| None)?;
     Ok(())

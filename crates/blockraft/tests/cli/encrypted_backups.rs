@@ -131,3 +131,28 @@ fn a_key_file_may_be_piped_or_have_several_keys_and_is_never_quoted() {
     let said = node.run(&["config", "set", "http_denylist", "key"]).stderr;
     assert!(said.contains("line 2 of the denylist") && !said.contains("AGE-SECRET-KEY"), "{said}");
 }
+
+#[test]
+fn the_status_of_a_restored_cluster_tells_whether_its_own_backup_lacks_keys() {
+    let settings = "swarm_fetch = true\nswarm_allow = \"127.0.0.0/8\"\n";
+    let mut node = LoneNode::start_with_settings(settings);
+    node.done(&["key", "gen", "site"]);
+    node.done(&["backup", "keygen", "key"]);
+    // Each dump has the cluster's record of the backup before it.
+    for line in [
+        "backup create clear",
+        "backup create safe --encryption-key key",
+        "backup restore clear --address 127.0.0.1:0 --data keyless",
+        "backup restore safe --address 127.0.0.1:0 --data complete --encryption-key key --with-keys",
+    ] {
+        node.done(&line.split(' ').collect::<Vec<_>>());
+    }
+
+    for (data, lacks_keys) in [("keyless", true), ("complete", false)] {
+        node.kill();
+        fs::write(node.folder().join(data).join("blockraft.toml"), settings).unwrap();
+        node.start_again_with(&["--data", data]);
+        let status = node.done(&["status", "--wait", "60", "--client", &format!("{data}/client")]).remove(0);
+        assert_eq!(status["backup_lacks_keys"] == true, lacks_keys, "{data}: {status}");
+    }
+}
