@@ -99,10 +99,8 @@ impl RecoveryGuard {
             asking.push(timeout(REPORT_TIMEOUT, self.report_at(address, &credentials)));
         }
         while let Some(answer) = asking.next().await {
-            // One old member without a quorum must not stop the only cluster that works.
             if let Some(other) = answer.ok().flatten()
-                && Observations::has_undone(&other, &own)
-                && other.group().is_some_and(|group| group.leader.is_some())
+                && supersedes(&other, &own)
             {
                 return Some(other.status.node);
             }
@@ -120,6 +118,13 @@ impl RecoveryGuard {
         let InspectionAnswer::Report(report) = InspectionAnswer::decode_parts(head, tail).ok()? else { return None };
         (report.status.cluster == cluster).then_some(*report)
     }
+}
+
+/// Whether a `former` member has undone the recovery behind the cluster of `own`, and knows a leader.
+///
+/// One old member without a quorum must not stop the only cluster that works.
+fn supersedes(former: &MemberReport, own: &MemberReport) -> bool {
+    Observations::has_undone(former, own) && former.group().is_some_and(|group| group.leader.is_some())
 }
 
 impl Files {
@@ -147,3 +152,59 @@ const START_TIMEOUT: Duration = Duration::from_secs(2);
 const REPORT_TIMEOUT: Duration = Duration::from_secs(4);
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 const MEMBERS_INTERVAL: Duration = Duration::from_secs(5);
+
+#[cfg(test)]
+mod tests {
+    use blockraft_types::{ClusterId, GroupId, Incarnation, LogIndex, NodeId, Position, Role, Term};
+    use blockraft_wire::client::{Connection, GroupStatus, MemberKind, MemberReport, MemberStatus, NodeStatus};
+
+    use super::{TERMS_AHEAD, supersedes};
+
+    fn report(node: NodeId, term: Term, voters: &[u64], leader: Option<NodeId>) -> MemberReport {
+        let member = |id: &u64| MemberStatus {
+            node: NodeId(*id),
+            kind: MemberKind::Voter,
+            connection: if NodeId(*id) == node { Connection::Itself } else { Connection::Down },
+            address: None,
+            match_index: None,
+            payload_lag_bytes: None,
+        };
+        let group = GroupStatus {
+            group: GroupId(0),
+            role: if leader == Some(node) { Role::Leader } else { Role::Follower },
+            term,
+            leader,
+            log_first: LogIndex(1),
+            log_last: Position::ZERO,
+            lost_tail: None,
+            commit_index: LogIndex(0),
+            last_applied: Position::ZERO,
+            blocks: 0,
+            block_bytes: 0,
+            reserve: None,
+            members: voters.iter().map(member).collect(),
+        };
+        MemberReport::new(NodeStatus {
+            cluster: ClusterId::from_bytes([1; 16]),
+            node,
+            incarnation: Incarnation::from_bytes([1; 16]),
+            release: String::new(),
+            uptime_ms: 0,
+            groups: vec![group],
+        })
+    }
+
+    #[test]
+    fn only_a_former_member_that_has_undone_the_recovery_and_knows_a_leader_fences() {
+        let recovered = report(NodeId(1), Term(TERMS_AHEAD + 3), &[1], Some(NodeId(1)));
+        let fences = |leader: Option<NodeId>, undone: &[NodeId]| {
+            let mut former = report(NodeId(2), Term(3), &[1, 2, 3], leader);
+            former.undone_recoveries = undone.to_vec();
+            supersedes(&former, &recovered)
+        };
+        assert!(fences(Some(NodeId(2)), &[NodeId(1)]));
+        assert!(fences(Some(NodeId(3)), &[NodeId(1)]));
+        assert!(!fences(None, &[NodeId(1)]));
+        assert!(!fences(Some(NodeId(3)), &[]));
+    }
+}
