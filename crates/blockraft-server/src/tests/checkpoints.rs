@@ -48,6 +48,10 @@ impl Original {
         hurry(&server);
         attach(&server, &home.path().join("bucket")).await;
         until(|| 1 << 20 < server.node().bucket_status().traffic.evicted_bytes).await;
+        // The keeper measures the reference's pin a second or two after the change, which would outdate the checkpoint.
+        let pins = server.node().pin_set();
+        let are_measured = async || pins.of(&root).await.unwrap().iter().all(|pin| pin.is_measured).then_some(());
+        settle("the pins are measured", WATCHDOG, are_measured).await;
         checkpoint(&server).await;
         let (folder, state) = (server.node().bucket_status().folder.into(), state(&server, &root).await);
         (Self { home, folder, root, state }, server)
@@ -158,14 +162,7 @@ async fn a_restored_cluster_changes_no_object_of_its_living_original() {
     let (original, living) = Original::start(Vec::new()).await;
     // At rest, the original has one checkpoint, and changes no object itself.
     let count = |name: &str| fs::read_dir(original.folder.join(name)).unwrap().count();
-    let is_at_rest = async || {
-        // Background tasks may have changed the catalog since the first checkpoint.
-        if living.node().bucket_status().has_changed {
-            checkpoint(&living).await;
-        }
-        (!living.node().bucket_status().has_changed && (count("manifests"), count("catalogs")) == (1, 1)).then_some(())
-    };
-    settle("one checkpoint of the final state", WATCHDOG, is_at_rest).await;
+    until(|| !living.node().bucket_status().has_changed && (count("manifests"), count("catalogs")) == (1, 1)).await;
     let id = original.repository().find(None).await.unwrap().id;
     until(|| original.folder.join("points").join(&id).exists() && count("points") == 1).await;
     let before = objects(&original.folder);
