@@ -1,7 +1,6 @@
 //! Separate disks for nodes: ext4 in a file, mounted in place of a folder.
 //!
-//! The power of a disk can be cut, so that only synced data survives. A disk can also be frozen, so that writes and
-//! syncs block. A thin disk can fail its syncs.
+//! The power of a disk can be cut, so that only synced data survives. A thin disk can fail its syncs.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -66,11 +65,6 @@ pub fn reports_failed_sync(output: &str) -> bool {
 
 impl Disk {
     /// Moves `folder`, which is created if need be, onto a new disk in the file `image`. The folder must not be in use.
-    pub fn in_place_of(folder: &Path, image: PathBuf, journal: Journal) -> Result<Self> {
-        Self::with_backing(folder, image, journal, Backing::File)
-    }
-
-    /// As [`in_place_of`](Self::in_place_of), with any backing.
     pub fn with_backing(folder: &Path, image: PathBuf, journal: Journal, backing: Backing) -> Result<Self> {
         let pool =
             (backing == Backing::Thin).then(|| Pool::create(image.with_extension("pool"), IMAGE_BYTES)).transpose()?;
@@ -140,7 +134,7 @@ impl Disk {
 
     /// Blocks all writers until the returned value is dropped. If this process is killed, the disk is thawed with the
     /// other leftovers of the run.
-    pub fn freeze(&self) -> Result<Frozen<'_>> {
+    fn freeze(&self) -> Result<Frozen<'_>> {
         let frozen = Frozen(self);
         run(Command::new("fsfreeze").arg("-f").arg(&self.mounted_at))?;
         Ok(frozen)
@@ -166,7 +160,7 @@ impl Drop for Disk {
 
 /// A disk with blocked writes.
 #[derive(Debug)]
-pub struct Frozen<'a>(&'a Disk);
+struct Frozen<'a>(&'a Disk);
 
 impl Drop for Frozen<'_> {
     fn drop(&mut self) {

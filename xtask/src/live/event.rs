@@ -23,17 +23,13 @@ pub enum Event {
     Measured { name: String, value: f64, unit: String },
 }
 
-/// All measurements with the name `wanted`.
-pub fn values_of(events: &[Event], wanted: &str) -> impl Iterator<Item = f64> {
-    events.iter().filter_map(move |event| match event {
-        Event::Measured { name, value, .. } if name == wanted => Some(*value),
-        _ => None,
-    })
-}
-
 /// The first measurement with the name `wanted`.
 pub fn value_of(events: &[Event], wanted: &str) -> Result<f64> {
-    values_of(events, wanted).next().with_context(|| format!("the load generator told no {wanted}"))
+    let value = events.iter().find_map(|event| match event {
+        Event::Measured { name, value, .. } if name == wanted => Some(*value),
+        _ => None,
+    });
+    value.with_context(|| format!("the load generator told no {wanted}"))
 }
 
 /// The blocks that a node held at the end.

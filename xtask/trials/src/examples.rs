@@ -32,12 +32,9 @@ Examples:
   cargo xtask bench --operations get,delete --beside ../older
       Compare gets and deletes, also with an older release.
   cargo xtask bench --hosts --peers --plot results.svg
-      Compare with etcd and Kubo across network namespaces, and grow a node to ten million blocks.
-      Takes about half an hour (docs/reference/performance.md).
-  cargo xtask bench --hosts --mtu 9000 --only serial
-      Measure the CPU time of the consensus loop and the other serial parts, with jumbo frames.
-  cargo xtask bench --only puts --json out.json
-      Measure one part in depth.
+      Compare with etcd and Kubo across network namespaces (docs/reference/performance.md).
+  cargo xtask bench --only bucket --only far-bucket --json out.json
+      Measure tiered storage, and save the rows.
   cargo xtask bench upkeep --only backup
       Measure backups and restores. Each subcommand has its own options and --help.";
 

@@ -32,7 +32,7 @@ use crate::bench::stage::Stage;
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Comparison")]
 pub(crate) struct Compare {
-    /// Measure the parts compare, jobs and growth under real conditions: servers on hosts of their own,
+    /// Measure the parts compare and jobs under real conditions: servers on hosts of their own,
     /// filled stores, rounds of 10 seconds. Compares blocks of 1 and 256 KiB with 1 and 64 clients, unless told otherwise
     #[arg(long, conflicts_with = "minutes")]
     pub(crate) hosts: bool,
@@ -81,7 +81,7 @@ impl Compare {
         self.peers || !self.beside.is_empty() || self.is_special()
     }
 
-    /// Whether an option was given that neither the jobs nor the growth use.
+    /// Whether an option was given that the part `jobs` doesn't use.
     pub(crate) fn is_special(&self) -> bool {
         self.operations != [Kind::Put] || !self.block_bytes.is_empty()
     }

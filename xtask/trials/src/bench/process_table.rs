@@ -6,14 +6,8 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
-use xtask::live::members::Members;
 use xtask::live::wait;
 use xtask::process;
-
-/// Bytes that all nodes together have caused to be written to disks.
-pub(crate) fn written_bytes(members: &Members) -> Result<u64> {
-    members.ids().into_iter().flatten().map(bytes_to_disk).sum()
-}
 
 /// The peak memory of a process, in bytes.
 pub(crate) fn resident_bytes_max(id: u32) -> Result<u64> {
@@ -29,11 +23,6 @@ pub(crate) fn resident_mib_max(id: u32) -> Result<f64> {
 pub(crate) fn forget_resident_bytes_max(id: u32) -> Result<()> {
     let path = format!("/proc/{id}/clear_refs");
     fs::write(&path, "5").with_context(|| format!("can't write {path}: Linux forgets such things"))
-}
-
-/// Bytes that a process has read from files, from the disk or from the cache.
-pub(crate) fn bytes_read(id: u32) -> Result<u64> {
-    number(id, "io", "rchar:")
 }
 
 /// Bytes that a process has written to files, whether they have reached a disk or not.

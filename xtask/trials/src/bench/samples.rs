@@ -18,10 +18,6 @@ impl Samples {
         self.0.insert(place, value);
     }
 
-    pub(crate) fn extend(&mut self, others: Self) {
-        others.0.into_iter().for_each(|value| self.push(value));
-    }
-
     /// `None` without measurements. For an even number of measurements, the median is the mean of the two in the
     /// middle.
     pub(crate) fn spread(&self) -> Option<Spread> {

@@ -93,7 +93,7 @@ impl Stage {
     }
 
     /// Starts putting new blocks on the servers that `target` names to the load generator.
-    pub(crate) fn put_on(&mut self, target: &[OsString], load: PutLoad) -> Result<Run> {
+    fn put_on(&mut self, target: &[OsString], load: PutLoad) -> Result<Run> {
         self.run_on(target, Kind::Put, load)
     }
 
@@ -140,7 +140,7 @@ pub(crate) const CAR: &str = "graph.car";
 /// How long a cluster may take to elect a leader.
 pub(crate) const START_TIME_MAX: Duration = Duration::from_secs(30);
 
-/// The time limit for a load, or for a measurement of floors.
+/// The time limit for a load.
 pub(crate) const LOAD_TIME_MAX: Duration = Duration::from_secs(1_800);
 
 const FOR_EVER_SECONDS: u64 = 24 * 3_600;

@@ -5,7 +5,7 @@
 
 mod entrant;
 mod file_systems;
-pub(crate) mod group;
+mod group;
 mod load;
 mod results;
 mod system;

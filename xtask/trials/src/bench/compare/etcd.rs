@@ -26,8 +26,6 @@ use crate::bench::stage::START_TIME_MAX;
 pub(crate) struct Etcd {
     name: String,
     program: PathBuf,
-    /// Whether all clients talk to the leader. etcd's own clients take the members in turn.
-    is_at_leader: bool,
 }
 
 /// The running members.
@@ -54,12 +52,7 @@ impl Etcd {
             }
         };
         let version = process::capture(Command::new(&program).arg("--version"))?;
-        Ok(Self { name: name(&version), program, is_at_leader: false })
-    }
-
-    /// The same program, with all clients at its leader.
-    pub(crate) fn at_leader(&self) -> Self {
-        Self { name: format!("{} at its leader", self.name), program: self.program.clone(), is_at_leader: true }
+        Ok(Self { name: name(&version), program })
     }
 }
 
@@ -78,12 +71,7 @@ impl Contestant for Etcd {
             self.start_member(network, folder, number, *peer, *client, &cluster.join(","))
         });
         let members = members.collect::<Result<Vec<Daemon>>>()?;
-        let mut cluster = Cluster { members, clients: clients.to_vec() };
-        if self.is_at_leader {
-            cluster.seat_client(0)?;
-            cluster.clients.truncate(1);
-        }
-        Ok(Box::new(cluster))
+        Ok(Box::new(Cluster { members, clients: clients.to_vec() }))
     }
 }
 

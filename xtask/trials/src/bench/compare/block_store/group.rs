@@ -19,7 +19,7 @@ use crate::bench::stage::{LOAD_TIME_MAX, START_TIME_MAX};
 use crate::cluster::key_value::member::{Member, PATIENCE};
 
 /// When dropped, prints the members' warnings and kills them.
-pub(crate) struct Group {
+pub(super) struct Group {
     members: Vec<Member>,
     /// The addresses for Raft and for clients, including those of a fourth member.
     peers: Vec<SocketAddr>,
@@ -44,7 +44,7 @@ pub(super) struct Stored {
 
 impl Group {
     /// Returns once all members accept puts.
-    pub(crate) fn start(
+    pub(super) fn start(
         program: &Path,
         store: &'static str,
         log: Option<&'static str>,
@@ -104,8 +104,8 @@ impl Group {
         self.check_counts(stored.blocks).map(|()| stored)
     }
 
-    /// Each member must have a block or a key for each acknowledged put.
-    pub(crate) fn check_counts(&self, puts: u64) -> Result<()> {
+    /// Each member must have a block for each acknowledged put.
+    fn check_counts(&self, puts: u64) -> Result<()> {
         for count in self.ask_all("count")? {
             ensure!(count == puts.to_string(), "{puts} puts were acknowledged, but a member has {count}");
         }
@@ -126,13 +126,6 @@ impl Group {
         self.members[leader].answer_within(LOAD_TIME_MAX)?.context("the new member didn't catch up")?;
         let time = begun.elapsed();
         self.check_counts(stored.blocks).map(|()| Some(time))
-    }
-
-    /// The leader's response to a request that may take as long as a load.
-    pub(crate) fn ask_leader(&self, request: &str) -> Result<String> {
-        let leader = &self.members[self.leader()?];
-        leader.send(request)?;
-        leader.answer_within(LOAD_TIME_MAX)?.with_context(|| format!("`{request}` timed out"))
     }
 
     fn leader(&self) -> Result<usize> {
