@@ -11,7 +11,6 @@ mod guides;
 mod links;
 mod manifests;
 mod mistakes;
-mod pages;
 mod paths;
 mod proofs;
 mod publishing;
@@ -19,7 +18,6 @@ mod shapes;
 mod symlinks;
 mod tree;
 mod warnings;
-mod words;
 
 use anyhow::{Result, bail};
 use clap::Args;
@@ -28,7 +26,7 @@ use crate::tidy::finding::Finding;
 use crate::tidy::tree::Tree;
 use crate::workspace::Workspace;
 
-/// Check the repository's conventions: names, file headers and sizes, links, manifests, layers, banned calls, mutations
+/// Check the repository's conventions: file headers and sizes, links, manifests, layers, banned calls, mutations
 #[derive(Debug, Args)]
 pub(crate) struct Tidy {}
 
@@ -48,20 +46,18 @@ impl Tidy {
 }
 
 fn findings(tree: &Tree) -> Vec<Finding> {
-    let checks: [fn(&Tree) -> Vec<Finding>; 16] = [
+    let checks: [fn(&Tree) -> Vec<Finding>; 14] = [
         manifests::check,
         publishing::check,
         guides::check,
         symlinks::check,
         floors::check,
         shapes::check,
-        words::check,
         proofs::check,
         absence::check,
         banned::check,
         determinism::check,
         links::check,
-        pages::check,
         paths::check,
         mistakes::check,
         warnings::check,

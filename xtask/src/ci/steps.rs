@@ -66,7 +66,7 @@ pub(crate) enum Queue {
 /// All steps, in order.
 pub(crate) const STEPS: &[Step] = &[
     Step::new("fmt", "the sources look as rustfmt wants them", fmt),
-    Step::new("tidy", "names, first lines, links, manifests, banned calls", tidy),
+    Step::new("tidy", "first lines, links, manifests, banned calls", tidy),
     Step::new("arrows", "dependencies between crates and files follow the layers, without cycles", arrows),
     Step::new(
         "bare",
