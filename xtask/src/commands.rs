@@ -7,7 +7,7 @@ use clap::{Parser, Subcommand};
 use crate::ci::dependents::readme;
 use crate::trials::Trial;
 use crate::workspace::Workspace;
-use crate::{arrows, ci, demo, dist, janitor, manifests, publish, setup, sim, test, tidy};
+use crate::{ci, demo, deps, dist, janitor, manifests, publish, setup, sim, test, tidy};
 
 /// Build, test and benchmark blockraft
 #[derive(Debug, Parser)]
@@ -60,7 +60,7 @@ commands! {
     Ci(ci::Ci),
     Readme(readme::Readme),
     Tidy(tidy::Tidy),
-    Arrows(arrows::Arrows),
+    Deps(deps::Deps),
     #[command(hide = true)]
     Janitor(janitor::Janitor),
 }

@@ -8,9 +8,9 @@
 
 pub mod commands;
 
-mod arrows;
 mod ci;
 mod demo;
+mod deps;
 mod dist;
 mod manifests;
 mod publish;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use clap::Args;
 
-use crate::graph::{self, Arrows};
+use crate::graph::{self, Dependencies};
 use crate::process;
 use crate::workspace::Workspace;
 
@@ -46,9 +46,9 @@ fn upload(workspace: &Workspace, position: usize, name: &str) -> Result<()> {
 
 fn order(workspace: &Workspace) -> Result<Vec<String>> {
     let published = workspace.members()?.into_iter().filter(|member| member.published);
-    let needs: Arrows = published.map(|member| (member.name, member.registry_needs)).collect();
-    let circles = graph::circles(&needs);
-    ensure!(circles.is_empty(), "{circles:?} need each other\n  Fix: give a dev-dependency only a `path`.");
+    let needs: Dependencies = published.map(|member| (member.name, member.registry_needs)).collect();
+    let cycles = graph::cycles(&needs);
+    ensure!(cycles.is_empty(), "{cycles:?} need each other\n  Fix: give a dev-dependency only a `path`.");
     let library = Vec::from_iter(workspace.library()?.into_iter().map(|member| member.name));
     let mut order = Vec::new();
     for name in library.iter().chain(needs.keys()) {
@@ -57,7 +57,7 @@ fn order(workspace: &Workspace) -> Result<Vec<String>> {
     Ok(order)
 }
 
-fn add(needs: &Arrows, name: &String, order: &mut Vec<String>) {
+fn add(needs: &Dependencies, name: &String, order: &mut Vec<String>) {
     if !order.contains(name) {
         needs.get(name).into_iter().flatten().for_each(|needed| add(needs, needed, order));
         order.push(name.clone());

@@ -1,7 +1,7 @@
 //! A Rust file as tokens, with the paths in shipped code and in tests.
 //!
 //! The lexer is `proc-macro2`, so comments and strings are never mistaken for code, and macros are read like any other
-//! code. Names are not resolved here: resolving needs all files of the crate (see `arrows::rooms`).
+//! code. Names are not resolved.
 
 use anyhow::{Result, anyhow};
 use proc_macro2::{Delimiter, Group, Ident, TokenStream, TokenTree};
@@ -10,8 +10,6 @@ use proc_macro2::{Delimiter, Group, Ident, TokenStream, TokenTree};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct NamedPath {
     pub(crate) segments: Vec<String>,
-    /// The inline modules around the path, outermost first.
-    pub(crate) within: Vec<String>,
     pub(crate) line: usize,
 }
 
@@ -43,29 +41,9 @@ impl Source {
 
     /// The paths in `part` of the file, in order.
     pub(crate) fn paths(&self, part: Part) -> Vec<NamedPath> {
-        let mut walk = Walk { part, within: Vec::new(), paths: Vec::new() };
+        let mut walk = Walk { part, paths: Vec::new() };
         walk.code(&self.tokens);
         walk.paths
-    }
-
-    /// The modules that the file declares for tests alone: `#[cfg(test)] mod tests;`.
-    pub(crate) fn test_modules(&self) -> Vec<String> {
-        let mut names = Vec::new();
-        let mut at = 0;
-        while at < self.tokens.len() {
-            let Some(end) = test_item(&self.tokens, at) else {
-                at += 1;
-                continue;
-            };
-            let item = &self.tokens[at..end];
-            let name = item.iter().zip(item.iter().skip(1)).find_map(|pair| match pair {
-                (TokenTree::Ident(word), TokenTree::Ident(name)) if word == "mod" => Some(name.to_string()),
-                _ => None,
-            });
-            names.extend(name);
-            at = end;
-        }
-        names
     }
 
     /// The first word of each item at the top of the file: `mod`, `use`, `fn`, `impl`; with its line.
@@ -98,7 +76,6 @@ impl Source {
 
 struct Walk {
     part: Part,
-    within: Vec<String>,
     paths: Vec<NamedPath>,
 }
 
@@ -130,15 +107,6 @@ impl Walk {
 
     /// Reads the code that begins with `word` at `at`; returns the place behind it.
     fn word(&mut self, tokens: &[TokenTree], at: usize, word: &Ident) -> usize {
-        if word == "mod"
-            && let (Some(TokenTree::Ident(name)), Some(TokenTree::Group(body))) =
-                (tokens.get(at + 1), tokens.get(at + 2))
-        {
-            self.within.push(name.to_string());
-            self.group(body);
-            self.within.pop();
-            return at + 3;
-        }
         let before = at.checked_sub(1).and_then(|before| tokens.get(before));
         let goes_on = match before {
             // `<T as Trait>::name`, `$crate::name` and `pub(in path)` begin no new path.
@@ -173,7 +141,7 @@ impl Walk {
         }
         let is_macro = is_punct(tokens.get(at), '!') && !is_punct(tokens.get(at + 1), '=');
         if segments.len() > 1 && line > 0 && !is_macro {
-            self.paths.push(NamedPath { segments, within: self.within.clone(), line });
+            self.paths.push(NamedPath { segments, line });
         } else if is_punct(tokens.get(at), '*') && prefix.is_empty() && segments.len() == 1 {
             // `use super::*` has a single segment.
             self.glob(segments, tokens, at);
@@ -186,7 +154,7 @@ impl Walk {
             return;
         };
         segments.push("*".to_owned());
-        self.paths.push(NamedPath { segments, within: self.within.clone(), line: star.span().start().line });
+        self.paths.push(NamedPath { segments, line: star.span().start().line });
     }
 }
 

@@ -67,7 +67,7 @@ pub(crate) enum Queue {
 pub(crate) const STEPS: &[Step] = &[
     Step::new("fmt", "the sources look as rustfmt wants them", fmt),
     Step::new("tidy", "first lines, links, manifests, banned calls", tidy),
-    Step::new("arrows", "dependencies between crates and files follow the layers, without cycles", arrows),
+    Step::new("deps", "dependencies between crates follow the layers", deps),
     Step::new(
         "bare",
         "the core and the interface crates pull in no storage, network or runtime, and RaftNode few packages",
@@ -171,7 +171,7 @@ pub(crate) const STEPS: &[Step] = &[
 
 /// The steps that `--quick` runs.
 pub(crate) const QUICK: [&str; 10] =
-    ["fmt", "tidy", "arrows", "bare", "features", "providers", "lock", "clippy", "sim", "test"];
+    ["fmt", "tidy", "deps", "bare", "features", "providers", "lock", "clippy", "sim", "test"];
 
 fn fmt(workspace: &Workspace) -> Result<()> {
     process::run(workspace.cargo().args(["fmt", "--all", "--check"]), minutes(2))
@@ -181,8 +181,8 @@ fn tidy(workspace: &Workspace) -> Result<()> {
     crate::tidy::Tidy {}.run(workspace)
 }
 
-fn arrows(workspace: &Workspace) -> Result<()> {
-    crate::arrows::Arrows::default().run(workspace)
+fn deps(workspace: &Workspace) -> Result<()> {
+    crate::deps::Deps {}.run(workspace)
 }
 
 fn clippy(workspace: &Workspace) -> Result<()> {

@@ -23,7 +23,7 @@ fn comments_strings_and_macro_names_are_not_code() {
 }
 
 #[test]
-fn visibility_and_associated_items_are_no_arrows() {
+fn visibility_and_associated_items_begin_no_path() {
     let text = "pub(in crate::a) fn f() { <T as X>::g(); $crate::h::i; }";
     assert_eq!(shipped(text), Vec::<String>::new());
 }
@@ -42,17 +42,14 @@ fn code_for_anything_but_tests_ships() {
 }
 
 #[test]
-fn inline_modules_are_remembered() {
-    let source = Source::parse("mod outer { mod inner { use super::super::X; } }").unwrap();
-    let paths = source.paths(Part::Shipped);
-    assert_eq!(paths.first().unwrap().within, ["outer", "inner"]);
+fn paths_in_inline_modules_are_found() {
+    assert_eq!(shipped("mod outer { mod inner { use super::super::X; } }"), ["super::super::X"]);
 }
 
 #[test]
-fn test_modules_items_and_attributes_are_found() {
+fn items_and_attributes_are_found() {
     let text = "mod a; pub use a::B; #[cfg(test)] mod tests; fn f() {} struct S { a: u8 }\nmod b { #[ignore = \"x\"] fn t() {} }";
     let source = Source::parse(text).unwrap();
-    assert_eq!(source.test_modules(), ["tests"]);
     let words: Vec<String> = source.item_words().into_iter().map(|(word, _)| word).collect();
     assert_eq!(words, ["mod", "use", "mod", "fn", "struct", "mod"]);
     assert_eq!(source.attributes("ignore"), [2]);

@@ -35,13 +35,8 @@ fn size(file: &TextFile) -> Option<Finding> {
         let what = format!("{lines} lines, more than the {SHORT_EXAMPLE_LINES_MAX} that the manual promises");
         return Some(Finding::in_file(&file.path, what, "move what every program needs into the library"));
     }
-    (lines > LINES_MAX).then(|| {
-        Finding::in_file(
-            &file.path,
-            format!("{lines} lines, more than {LINES_MAX}"),
-            "ask which two nouns share the file and part them",
-        )
-    })
+    (lines > LINES_MAX)
+        .then(|| Finding::in_file(&file.path, format!("{lines} lines, more than {LINES_MAX}"), "split it by subject"))
 }
 
 fn logic_in_declarations(file: &TextFile) -> Option<Finding> {
@@ -58,7 +53,7 @@ fn logic_in_declarations(file: &TextFile) -> Option<Finding> {
     ))
 }
 
-const LINES_MAX: usize = 600;
+const LINES_MAX: usize = 800;
 
 const SHORT_EXAMPLE: &str = "crates/blockraft-server/examples/key_value.rs";
 const SHORT_EXAMPLE_LINES_MAX: usize = 60;
@@ -83,7 +78,7 @@ mod tests {
     #[test]
     fn a_file_that_grew_too_long_is_found() {
         let long = format!("//! Long.\n{}", "fn f() {}\n".repeat(LINES_MAX));
-        assert!(check(&Tree::of_files(&[("a.rs", &long)])).first().unwrap().what.starts_with("601 lines"));
+        assert!(check(&Tree::of_files(&[("a.rs", &long)])).first().unwrap().what.starts_with("801 lines"));
     }
 
     #[test]

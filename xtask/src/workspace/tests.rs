@@ -8,7 +8,7 @@ fn a_locked_version_is_found_by_its_exact_name() {
 }
 
 #[test]
-fn members_carry_their_floor_and_both_kinds_of_arrows() {
+fn members_carry_their_layer_and_both_kinds_of_dependencies() {
     let text = r#"{"workspace_root": "/w", "packages": [{
         "name": "upper", "manifest_path": "/w/crates/upper/Cargo.toml", "description": "d",
         "metadata": {"blockraft": {"floor": 3}}, "features": {},
