@@ -46,7 +46,8 @@ impl PinSet {
     ///
     /// The root becomes the current version of the reference, which counts towards the quota of this set's owner. Unless
     /// the reference is a site or has a [number of versions](Node::keep_versions_in), the root also gets a pin without a
-    /// name, which outlasts the next move.
+    /// name, which outlasts the next move. A rollback to a tenant's version adds no such pin, and leaves the version with
+    /// the tenant.
     ///
     /// # Errors
     /// See [`PinError`]. All blocks have to be present.
@@ -60,9 +61,14 @@ impl PinSet {
         let manages_pins = retention
             .as_ref()
             .is_some_and(|kept| kept.versions > 0 || kept.servers.iter().any(|node| *node != NO_MEMBER));
-        let mut pins = Vec::from_iter((!manages_pins).then(|| (self.clone(), PinOptions::default())));
+        let is_rollback = !manages_pins
+            && self.owner().is_none()
+            && name.version_pin().is_some()
+            && self.node.tenant_version(name, root).await?.is_some();
+        let adds_unnamed = !manages_pins && !is_rollback;
+        let mut pins = Vec::from_iter(adds_unnamed.then(|| (self.clone(), PinOptions::default())));
         // The catalog adds a version by itself, but charges no owner for it.
-        let Some(version) = name.version_pin().filter(|_| manages_pins || self.owner().is_some()) else {
+        let Some(version) = name.version_pin().filter(|_| !adds_unnamed || self.owner().is_some()) else {
             return self.pin_and_move(name, root, &pins, &expects).await;
         };
         let staging = self.clone().expiring(Some(self.node.cluster_time().expiry_after(Retention::STAGING_TIME)));

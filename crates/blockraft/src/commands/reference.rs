@@ -1,5 +1,7 @@
 //! `blockraft ref`.
 
+mod rollback;
+
 use std::collections::BTreeMap;
 
 use blockraft_blocks::Cid;
@@ -206,26 +208,15 @@ async fn set(arguments: RefSetArguments, output: &mut Output) -> Result<Exit, Fa
     let mut staging = Staging::default();
     if !no_pin {
         staging = Staging::of(&client, &name, None).await.map_err(|error| failed(&name, &error))?;
-        let (pins, options) = staging.pins(&client).await;
-        let pin = pins.add(&cid, &options);
-        Tally::new(output.format()).of_pin(&client, &cid, pin).await.map_err(|error| Failure {
-            message: format!("{} wasn't set: pinning {cid}: {}", escaped(&name), causes(&error)),
-            hint: (of_graph(&error) == Exit::Absent)
-                .then(|| "--no-pin sets a reference to blocks that aren't all in the cluster".to_owned()),
-            ..failure(&error)
-        })?;
     }
     let removals = Removals::of_versions(&client, &name, output).await;
-    // A change that ends an import depends on the pin, which somebody may have removed meanwhile.
-    let import = if no_pin { None } else { Some(open_import(&client).await.map_err(|error| failed(&name, &error))?) };
-    let before = change(&client, import.as_ref().map(|keeping| &**keeping.import()), &name, expected, Some(&cid)).await;
-    if let Some(import) = import {
-        import.end().await;
-    }
-    if !has_moved(&before, &cid) {
-        staging.undo(&client, &cid).await;
-    }
-    let before = before?;
+    let before = if no_pin {
+        change(&client, None, &name, expected, Some(&cid)).await?
+    } else if let Some(before) = Box::pin(roll_back(&client, &name, &expected, &cid)).await? {
+        Some(before)
+    } else {
+        Box::pin(pin_and_move(&client, &name, &staging, expected, &cid, output)).await?
+    };
     removals.report(&client, output).await;
     if !no_pin {
         warn_of_redirects(&client, &cid, output).await;
@@ -248,6 +239,46 @@ async fn set(arguments: RefSetArguments, output: &mut Output) -> Result<Exit, Fa
         ));
     }
     Ok(Exit::Done)
+}
+
+/// Moves a reference back to a tenant's version, and returns the CID before. `None` if `cid` is no such version.
+async fn roll_back(client: &Client, name: &str, expected: &Expected, cid: &Cid) -> Result<Option<Cid>, Failure> {
+    let expected = match expected {
+        Expected::Anything => None,
+        Expected::Exactly(Some(expected)) => Some(expected),
+        Expected::Exactly(None) => return Ok(None),
+    };
+    match rollback::to_tenant_version(client, name, expected, cid).await {
+        Err(GraphError::ReferenceDiffers) => Err(differs(client, name).await?),
+        before => before.map_err(|error| failed(name, &error)),
+    }
+}
+
+/// Pins `cid` for the operator, and moves the reference there. Returns the CID before.
+async fn pin_and_move(
+    client: &Client,
+    name: &str,
+    staging: &Staging,
+    expected: Expected,
+    cid: &Cid,
+    output: &Output,
+) -> Result<Option<Cid>, Failure> {
+    let (pins, options) = staging.pins(client).await;
+    let pin = pins.add(cid, &options);
+    Tally::new(output.format()).of_pin(client, cid, pin).await.map_err(|error| Failure {
+        message: format!("{} wasn't set: pinning {cid}: {}", escaped(name), causes(&error)),
+        hint: (of_graph(&error) == Exit::Absent)
+            .then(|| "--no-pin sets a reference to blocks that aren't all in the cluster".to_owned()),
+        ..failure(&error)
+    })?;
+    // A change that ends an import depends on the pin, which somebody may have removed meanwhile.
+    let import = open_import(client).await.map_err(|error| failed(name, &error))?;
+    let before = change(client, Some(&**import.import()), name, expected, Some(cid)).await;
+    import.end().await;
+    if !has_moved(&before, cid) {
+        staging.undo(client, cid).await;
+    }
+    before
 }
 
 async fn keep(arguments: RefKeepArguments, output: &mut Output) -> Result<Exit, Failure> {
@@ -467,6 +498,7 @@ Examples:
 A reference keeps its current content pinned until it moves or is deleted. That pin is named
 blockraft/ref/NAME, and neither `pin rm` nor expiry removes it. Unless you pass --no-pin or have
 set a number with `keep`, `set` also adds an unnamed pin, which remains after the next move.
+A rollback to a tenant's version adds no pin of yours, and the version remains the tenant's.
 Without --json, `set`, `keep` and `rm` list the versions that they unpin on standard error.
 
 Every update creates a version, even with --no-pin. A version with missing blocks waits for them,

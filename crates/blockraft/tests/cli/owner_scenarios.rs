@@ -38,6 +38,30 @@ fn a_removal_takes_only_the_callers_pins_unless_it_names_an_owner() {
 fn a_rollback_keeps_the_tenant_of_the_version() {
     let scene = Scene::start();
     scene.node.done(&["ref", "keep", "www", "3"]);
+    check_rollbacks(&scene, 1);
+}
+
+#[test]
+fn a_rollback_keeps_the_tenant_of_a_plain_reference() {
+    // The live version has the unnamed pin of its deployment, and the pin of the reference.
+    check_rollbacks(&Scene::start(), 2);
+}
+
+#[test]
+fn a_full_quota_stops_no_rollback_and_the_content_ends_with_the_tenants_pin() {
+    let scene = Scene::start();
+    let alice = scene.http(Caller::Tenant);
+    let old = scene.deploy(&alice);
+    let new = scene.deploy(&alice);
+    scene.node.done(&["owner", "set", "alice", "--quota", "1"]);
+    scene.node.done(&["ref", "set", "www", &old.to_string()]);
+    assert_eq!(scene.live().as_ref(), Some(&old));
+    scene.node.done(&["ref", "set", "www", &new.to_string()]);
+    assert_eq!(scene.holders(&old), [Holder::Alice]);
+}
+
+/// Rolls back through each front end. Alice must own all pins, of which the live version has `live_pins`.
+fn check_rollbacks(scene: &Scene, live_pins: usize) {
     let alice = scene.http(Caller::Tenant);
     for &(caller, is_allowed) in ROLLBACKS {
         let http = scene.http(caller);
@@ -57,8 +81,10 @@ fn a_rollback_keeps_the_tenant_of_the_version() {
                 RollbackFront::RefSet => drop(scene.node.done(&["ref", "set", "www", &text])),
                 RollbackFront::RefSetWithoutPin => drop(scene.node.done(&["ref", "set", "www", &text, "--no-pin"])),
             }
-            assert_eq!(scene.live().as_ref(), Some(if is_allowed { &old } else { &new }), "{front:?} {caller:?}");
-            assert_eq!([scene.holders(&old), scene.holders(&new)], [[Holder::Alice]; 2], "{front:?} {caller:?}");
+            let (live, other) = if is_allowed { (&old, &new) } else { (&new, &old) };
+            assert_eq!(scene.live().as_ref(), Some(live), "{front:?} {caller:?}");
+            assert_eq!(scene.holders(live), vec![Holder::Alice; live_pins], "{front:?} {caller:?}");
+            assert_eq!(scene.holders(other), [Holder::Alice], "{front:?} {caller:?}");
         }
     }
 }
@@ -74,6 +100,16 @@ fn the_operator_can_roll_back_to_the_version_of_a_tenant_that_may_no_longer_depl
     scene.node.done(&["ref", "set", "www", &old.to_string()]);
     assert_eq!(scene.holders(&old), [Holder::Operator]);
     assert_eq!(scene.live(), Some(old));
+}
+
+#[test]
+fn a_tenants_pin_outside_the_history_makes_no_rollback() {
+    let scene = Scene::start();
+    scene.deploy(&scene.http(Caller::Tenant));
+    let cid = scene.block();
+    scene.runtime.block_on(scene.pins(Holder::Alice).add(&cid, &PinOptions::default())).unwrap();
+    scene.node.done(&["ref", "set", "www", &cid.to_string()]);
+    assert_eq!(scene.holders(&cid), [Holder::Operator, Holder::Operator, Holder::Alice]);
 }
 
 #[derive(Clone, Copy, Debug)]

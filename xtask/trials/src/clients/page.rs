@@ -104,7 +104,6 @@ pub(crate) fn behind_nginx(
 /// The script, with what its steps with tokens need. It creates the tokens itself, since the first one closes loopback.
 fn token_script(programs: &Programs, members: &Members, browser: &Browser) -> Result<Command> {
     members.blockraft("owner set ann --quota 1MiB --ref ann-site".split(' '))?;
-    members.blockraft("ref keep ann-site 3".split(' '))?;
     let mut command = browser.script("page.js");
     command.env("BLOCKRAFT", &programs.blockraft).env("BLOCKRAFT_CLIENT", members.folder().join("client"));
     Ok(command)

@@ -1,0 +1,88 @@
+//! Moves a reference back to a tenant's version, without a pin of the operator.
+
+use blockraft_blocks::Cid;
+use blockraft_client::{Client, Consistency, GraphError, PinExtent, PinSearch, Reference, ReferenceChange};
+
+use crate::commands::pin::{NAME_BYTES_MAX, open_import};
+use crate::removals::is_same_root;
+
+/// Moves the reference if `target` is in its history, and is pinned by a tenant that may move it. Returns the CID before.
+///
+/// After `None`, nothing has changed, and the caller has to pin the target itself.
+pub(super) async fn to_tenant_version(
+    client: &Client,
+    name: &str,
+    expected: Option<&Cid>,
+    target: &Cid,
+) -> Result<Option<Cid>, GraphError> {
+    for _ in 0..ATTEMPTS_MAX {
+        let Some(Reference { current, history }) = client.reference(name, Consistency::Linearizable).await? else {
+            return Ok(None);
+        };
+        if expected.is_some_and(|expected| *expected != current.target) {
+            return Err(GraphError::ReferenceDiffers);
+        }
+        let is_version = history.iter().chain([&current]).any(|setting| is_same_root(&setting.target, target));
+        if !is_version || !is_pinned_by_deployer(client, name, target).await? {
+            return Ok(None);
+        }
+        let before = current.target;
+        if before == *target {
+            return Ok(Some(before));
+        }
+        let change =
+            ReferenceChange { name: name.to_owned(), expected: Some(before.clone()), target: Some(target.clone()) };
+        let import = open_import(client).await?;
+        let published = import.import().publish(change).await;
+        import.end().await;
+        match published {
+            Ok(()) => return Ok(Some(before)),
+            Err(GraphError::ReferenceDiffers) => {}
+            // The tenant has removed its pin meanwhile, or the member runs release 0.7.0, which needs the operator's pin.
+            Err(GraphError::Impossible { .. }) => return Ok(None),
+            Err(error) => return Err(error),
+        }
+    }
+    Err(GraphError::ReferenceDiffers)
+}
+
+/// Whether a tenant that may move the reference has a complete recursive pin of `root`.
+async fn is_pinned_by_deployer(client: &Client, name: &str, root: &Cid) -> Result<bool, GraphError> {
+    let tenants = tenants_of(client, root).await?;
+    let mut after: Option<String> = None;
+    // Owners are listed in the order of their names.
+    while tenants.iter().any(|tenant| after.as_ref() < Some(tenant)) {
+        let page = client.owners(after.as_deref()).await?;
+        let mut deployers = page.iter().filter(|owner| owner.references.iter().any(|granted| granted == name));
+        if deployers.any(|owner| tenants.contains(&owner.name)) {
+            return Ok(true);
+        }
+        let Some(last) = page.last() else { break };
+        after = Some(last.name.clone());
+    }
+    Ok(false)
+}
+
+/// The owners of the complete recursive pins of `root`.
+async fn tenants_of(client: &Client, root: &Cid) -> Result<Vec<String>, GraphError> {
+    let mut tenants = Vec::new();
+    let mut search = PinSearch::default();
+    search.text = root.to_string();
+    if search.text.len() > NAME_BYTES_MAX {
+        return Ok(tenants);
+    }
+    loop {
+        let mut page = client.pin_set().search(&search).await?;
+        // The pins of the root come first. Those behind only have the CID in their names.
+        let may_have_more = page.pins.last().is_some_and(|row| is_same_root(&row.cid, root));
+        page.pins.retain(|row| row.is_complete && row.extent == PinExtent::Recursive && is_same_root(&row.cid, root));
+        tenants.extend(page.pins.into_iter().filter_map(|row| row.owner));
+        search.after = page.next.filter(|_| may_have_more);
+        if search.after.is_none() {
+            return Ok(tenants);
+        }
+    }
+}
+
+/// How often the move is tried while others change the same reference.
+const ATTEMPTS_MAX: usize = 100;
