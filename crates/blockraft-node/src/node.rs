@@ -261,15 +261,15 @@ impl Node {
     /// Deletes a block: afterwards only `Local` reads may still find the block, and others as
     /// [`Consistency::Confirmed`] allows.
     ///
-    /// The bytes are reclaimed when the log no longer needs them.
+    /// The bytes are reclaimed when the log no longer needs them. The content of a reference is never deleted, so in a
+    /// cluster with references, the call waits while an incomplete pin may need the block.
     ///
     /// # Errors
     /// As [`put`](Self::put). Dropping the future leaves the outcome open.
     #[doc(alias = "append_entry")]
     pub async fn delete(&self, multihash: Multihash) -> Result<Written, WriteError> {
-        let written = self.shared.writer.delete(None, multihash).await?;
-        self.shared.reader.freshness.returned(written.position);
-        Ok(written)
+        self.prepare_deletion(&[multihash]).await?;
+        self.delete_prepared(None, multihash).await
     }
 
     /// Deletes blocks concurrently, with separate results in the order given.
@@ -277,7 +277,7 @@ impl Node {
         if let Err(error) = self.prepare_deletion(&multihashes).await {
             return vec![Err(error); multihashes.len()];
         }
-        let delete = |multihash| self.delete(multihash);
+        let delete = |multihash| self.delete_prepared(None, multihash);
         stream::iter(multihashes).map(delete).buffered(SIDE_BY_SIDE_MAX).collect().await
     }
 
@@ -286,9 +286,8 @@ impl Node {
     /// # Errors
     /// As [`put_in`](Self::put_in).
     pub async fn delete_in(&self, turn: Turn, multihash: Multihash) -> Result<Written, WriteError> {
-        let written = self.shared.writer.delete(Some(turn), multihash).await?;
-        self.shared.reader.freshness.returned(written.position);
-        Ok(written)
+        self.prepare_deletion(&[multihash]).await?;
+        self.delete_prepared(Some(turn), multihash).await
     }
 
     /// Deletes blocks concurrently as commands of a session, numbered like [`put_many_in`](Self::put_many_in).
@@ -296,8 +295,15 @@ impl Node {
         if let Err(error) = self.prepare_deletion(&multihashes).await {
             return vec![Err(error); multihashes.len()];
         }
-        let delete = |(number, multihash)| self.delete_in(turn.plus(number), multihash);
+        let delete = |(number, multihash)| self.delete_prepared(Some(turn.plus(number)), multihash);
         stream::iter((0..).zip(multihashes)).map(delete).buffered(SIDE_BY_SIDE_MAX).collect().await
+    }
+
+    /// Deletes a block after [`prepare_deletion`](Self::prepare_deletion), which a batch needs only once.
+    async fn delete_prepared(&self, turn: Option<Turn>, multihash: Multihash) -> Result<Written, WriteError> {
+        let written = self.shared.writer.delete(turn, multihash).await?;
+        self.shared.reader.freshness.returned(written.position);
+        Ok(written)
     }
 
     /// A page of at most `limit` (1 to 1,000) visible blocks after `after`, in the order of multihashes.

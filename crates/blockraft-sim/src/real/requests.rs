@@ -38,8 +38,11 @@ impl Request {
         let written = match self.wanted.clone() {
             Wanted::Put(block, None) => node.put(block).await.map(done),
             Wanted::Put(block, Some(turn)) => node.put_many_in(turn, vec![block]).await.pop()?.map(done),
-            Wanted::Delete(name, None) => node.delete(name).await.map(done),
-            Wanted::Delete(name, Some(turn)) => node.delete_in(turn, name).await.map(done),
+            // `Node::delete` would first pin the targets of the clients' references, with commands that no client asked for.
+            Wanted::Delete(multihash, turn) => {
+                let deleted = node.submit(turn, Command::Delete { multihash }.into()).await;
+                deleted.map(|deleted| done(deleted.settled.into()))
+            }
             Wanted::OpenSession => node.submit(None, Command::OpenSession.into()).await,
             Wanted::Command(command) => node.submit(None, command.into()).await,
             Wanted::Graph(command) => node.submit(None, command.into()).await,

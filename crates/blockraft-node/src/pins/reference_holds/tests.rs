@@ -53,6 +53,18 @@ async fn deletions_spare_the_references_of_an_earlier_release() {
 }
 
 #[tokio::test(crate = "virtual_time")]
+async fn single_deletions_spare_the_references_of_an_earlier_release() {
+    let node = node_with_blocks().await;
+    set_without_pin(&node, "one", 1).await;
+    assert_eq!(node.delete(leaf(1).multihash).await.unwrap().outcome, Outcome::HeldByPin);
+    set_without_pin(&node, "two", 2).await;
+    let session = node.session().await.unwrap();
+    assert_eq!(session.delete(leaf(2).multihash).await.unwrap().outcome, Outcome::HeldByPin);
+    assert_eq!(session.delete(leaf(3).multihash).await.unwrap().outcome, Outcome::Deleted);
+    node.shutdown().await;
+}
+
+#[tokio::test(crate = "virtual_time")]
 async fn a_deletion_waits_for_the_incomplete_pin_of_a_reference() {
     let node = node_with_blocks().await;
     let (root, blocks) = file();
