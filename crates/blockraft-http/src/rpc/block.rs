@@ -4,7 +4,7 @@ use axum::response::Response;
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
 use blockraft_files::{BlockAccess, download_block};
 use blockraft_graph::dag_jose;
-use blockraft_node::{DeleteOutcome, Node, PinExtent, UploadKind};
+use blockraft_node::{DeleteOutcome, Node, Obstacle, PinExtent, UploadKind, WriteError};
 use futures::{StreamExt, stream};
 use serde_json::json;
 
@@ -208,7 +208,17 @@ pub(crate) async fn rm(call: Call) -> Result<Response, Failure> {
 
 async fn remove(node: &Node, cid: &Cid) -> Result<DeleteOutcome, Failure> {
     let Some(multihash) = cid.multihash() else { return Ok(DeleteOutcome::Absent) };
-    Ok(DeleteOutcome::try_from(node.delete_once(*multihash).await?.outcome)?)
+    Ok(DeleteOutcome::try_from(node.delete_once(*multihash).await.map_err(not_deleted)?.outcome)?)
+}
+
+/// A node reports the wait for an incomplete pin as an overload, which is all that clients of the last release understand.
+fn not_deleted(error: WriteError) -> Failure {
+    match error {
+        WriteError::NotProposed { within, reason: Obstacle::Overloaded, .. } => Failure::new(format!(
+            "not deleted within {within:?}: an unfinished pin may need the block, or the leader is overloaded; try again later"
+        )),
+        error => error.into(),
+    }
 }
 
 async fn why_held(node: &Node, cid: &Cid, text: CidText) -> Result<String, Failure> {
@@ -221,4 +231,20 @@ async fn why_held(node: &Node, cid: &Cid, text: CidText) -> Result<String, Failu
         None if node.folders_root().await?.is_none() => "pinned: an unfinished pin holds the block".to_owned(),
         None => "pinned: MFS or an unfinished pin holds the block".to_owned(),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use blockraft_node::{Obstacle, WriteError};
+
+    use super::not_deleted;
+
+    #[test]
+    fn a_deletion_that_may_have_waited_for_a_pin_says_so() {
+        let failure = |reason| not_deleted(WriteError::NotProposed { within: Duration::ZERO, reason, leader: None });
+        assert!(failure(Obstacle::Overloaded).message().contains("an unfinished pin may need the block"));
+        assert!(failure(Obstacle::NoLeader).message().contains("no leader is known"));
+    }
 }

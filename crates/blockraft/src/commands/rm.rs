@@ -1,7 +1,9 @@
 //! `blockraft rm`.
 
 use blockraft_blocks::Cid;
+use blockraft_client::unavailable::Trouble;
 use blockraft_client::{DeleteError, DeleteOutcome};
+use blockraft_wire::client::{Refusal, RetryLaterReason};
 use clap::Args;
 use futures::StreamExt;
 use serde_json::json;
@@ -32,12 +34,16 @@ pub(crate) async fn run(arguments: RmArguments, output: &mut Output) -> Result<E
     let deleting = reach.while_there(&arguments.cids).map(|cid| async move { (cid, asked.delete(cid).await) });
     let mut deleting = std::pin::pin!(deleting.buffered(DELETES_AHEAD));
     let (mut exit, mut held) = (Exit::Done, None);
+    let mut was_postponed = false;
     while let Some((cid, deleted)) = deleting.next().await {
         let (ended, word, error) = match deleted {
             Ok(DeleteOutcome::Deleted) => (Exit::Done, "deleted", None),
             Ok(DeleteOutcome::Absent) => (Exit::Done, "absent", None),
             Err(error) => {
                 output.note_cause(&error);
+                if let DeleteError::Unavailable(unavailable) = &error {
+                    was_postponed |= unavailable.members.iter().any(|member| may_wait_for_pin(&member.trouble));
+                }
                 let ended = match &error {
                     DeleteError::Unknown { .. } => Exit::Unknown,
                     DeleteError::Unavailable(unavailable) => of_unavailable(unavailable),
@@ -72,9 +78,20 @@ pub(crate) async fn run(arguments: RmArguments, output: &mut Output) -> Result<E
         ));
         remark_on_keeper(&client, cid, output).await;
     }
+    if was_postponed {
+        output.remark(
+            "hint: a deletion also waits while an unfinished pin may need the block; `blockraft pin ls --long` shows the \
+             state of each pin",
+        );
+    }
     reach.report(arguments.cids.len(), output);
     client.close().await;
     Ok(exit)
+}
+
+/// A node reports the wait for an incomplete pin as an overload, since the protocol has no refusal for it.
+const fn may_wait_for_pin(trouble: &Trouble) -> bool {
+    matches!(trouble, Trouble::Refused(Refusal::RetryLater { reason: RetryLaterReason::Overloaded }))
 }
 
 /// How many deletes run at once.
@@ -92,3 +109,18 @@ Prints `CID  deleted`, or `CID  absent` if the block was not stored, which is
 not an error.
 JSON: {\"cid\", \"outcome\": \"deleted\" | \"absent\" | \"held\" | \"unknown\" | \"failed\",
   \"error\"}";
+
+#[cfg(test)]
+mod tests {
+    use blockraft_client::unavailable::Trouble;
+    use blockraft_wire::client::{Refusal, RetryLaterReason};
+
+    use super::may_wait_for_pin;
+
+    #[test]
+    fn only_an_overload_may_be_the_wait_for_a_pin() {
+        let refused = |reason| Trouble::Refused(Refusal::RetryLater { reason });
+        assert!(may_wait_for_pin(&refused(RetryLaterReason::Overloaded)));
+        assert!(!may_wait_for_pin(&refused(RetryLaterReason::DiskFull)));
+    }
+}
