@@ -23,7 +23,7 @@ use crate::rpc::guard::distrust;
 use crate::rpc::json::json as answer;
 use crate::rpc::pins::explained;
 use crate::served::Served;
-use crate::site_check::redirects_warnings;
+use crate::site_check::{is_symbolic_link, redirects_warnings};
 use crate::token::Scope;
 
 pub(crate) fn routes() -> Router<Arc<Served>> {
@@ -48,6 +48,10 @@ async fn deploy(
     if let Some(Audited(record)) = request.extensions.get() {
         record.about(|| [name.to_string(), cid.to_string()]);
     }
+    let access = NodeAccess { node: node.clone(), consistency: Consistency::default() };
+    if is_symbolic_link(&access, &cid).await {
+        return Err(Failure::bad_request(format!("{cid} is a symbolic link, so the reference wasn't changed")));
+    }
     if let Some(account) = caller.account(node) {
         account.pay_for_roots(std::slice::from_ref(&cid)).await?;
     }
@@ -68,7 +72,6 @@ async fn deploy(
         let found = before.map_or_else(|| "it doesn't exist".to_owned(), |before| format!("its CID is {before}"));
         return refused(StatusCode::PRECONDITION_FAILED, Failure::new(found));
     }
-    let access = NodeAccess { node: node.clone(), consistency: Consistency::default() };
     let (warnings, before) = (Box::pin(redirects_warnings(&access, &cid)).await, before.as_ref().map(Cid::to_string));
     let body = json!({ "name": name.as_str(), "cid": cid.to_string(), "before": before, "warnings": warnings });
     Ok(answer(StatusCode::OK, &body))

@@ -69,6 +69,8 @@ pub use hosts::Hosts;
 pub use node_access::NodeAccess;
 pub use served::HttpConfig;
 pub use server::Server;
+#[doc(hidden)]
+pub use site_check::is_symbolic_link;
 pub use site_check::redirects_warnings;
 pub use tls::Tls;
 pub use token::{Scope, Token, TokenName};

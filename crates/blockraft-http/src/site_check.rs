@@ -1,13 +1,19 @@
-//! The check of a stored directory's `_redirects`, for those who deploy the directory. It runs the gateway's code.
+//! The checks of a stored root, for those who deploy it. That of `_redirects` runs the gateway's code.
 
 use std::collections::BTreeSet;
 
-use blockraft_blocks::Cid;
-use blockraft_files::BlockAccess;
+use blockraft_blocks::{Cid, Codec};
+use blockraft_files::{BlockAccess, Content, open};
 
 use crate::gateway::fallback::SiteFiles;
 use crate::gateway::redirects::{Destination, Redirects, redirects_mistakes};
 use crate::gateway::refusal::Refusal;
+
+/// Whether `root` is a symbolic link, whose text a site would serve. False if the root can't be read.
+#[doc(hidden)]
+pub async fn is_symbolic_link<A: BlockAccess>(access: &A, root: &Cid) -> bool {
+    root.codec() == Codec::DAG_PB && matches!(Box::pin(open(access, root)).await, Ok(Content::Symlink { .. }))
+}
 
 /// A few warnings about the file `_redirects` in `root` and its targets, each of which begins with the file's name.
 pub async fn redirects_warnings<A: BlockAccess + Clone>(access: &A, root: &Cid) -> Vec<String> {

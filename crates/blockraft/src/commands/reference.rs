@@ -8,7 +8,7 @@ use blockraft_blocks::Cid;
 use blockraft_catalog::{Label, Reserved, Target};
 use blockraft_client::{Client, Consistency, GraphError, Import, Reference, ReferenceChange, Setting};
 use blockraft_graph::path::ContentPath;
-use blockraft_http::redirects_warnings;
+use blockraft_http::{is_symbolic_link, redirects_warnings};
 use blockraft_input::shell::ShellCommand;
 use blockraft_input::shown::escaped;
 use clap::{Args, Subcommand};
@@ -195,6 +195,7 @@ async fn set(arguments: RefSetArguments, output: &mut Output) -> Result<Exit, Fa
     let RefSetArguments { name, cid, expect, new, no_pin, connection } = arguments;
     let client = connection.connect().await?;
     let cid = resolved(&client, cid).await?;
+    refuse_link(&client, &cid).await?;
     let expected = match (new, expect) {
         (false, None) => Expected::Anything,
         (_, expect) => Expected::Exactly(expect),
@@ -303,6 +304,15 @@ async fn keep(arguments: RefKeepArguments, output: &mut Output) -> Result<Exit, 
     Ok(Exit::Done)
 }
 
+/// Refuses a target that is a symbolic link, since a site would serve the link's text.
+async fn refuse_link(client: &Client, target: &Cid) -> Result<(), Failure> {
+    if is_symbolic_link(client, target).await {
+        return Err(Failure::usage(format!("{target} is a symbolic link, so the reference wasn't changed"))
+            .hint("use the CID of the link's target"));
+    }
+    Ok(())
+}
+
 /// Warns of mistakes in the `_redirects` of a new target.
 pub(crate) async fn warn_of_redirects(client: &Client, root: &Cid, output: &Output) {
     for warning in redirects_warnings(client, root).await {
@@ -377,6 +387,10 @@ pub(crate) async fn publish(
     target: &Cid,
     output: &Output,
 ) -> Result<(), Failure> {
+    if let Err(failure) = refuse_link(client, target).await {
+        staging.undo(client, target).await;
+        return Err(failure);
+    }
     let removals = Removals::of_versions(client, name, output).await;
     let before = change(client, Some(import), name, Expected::Anything, Some(target)).await;
     if !has_moved(&before, target) {

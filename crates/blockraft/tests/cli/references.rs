@@ -1,3 +1,4 @@
+use std::os::unix::fs::symlink;
 use std::time::UNIX_EPOCH;
 
 use serde_json::json;
@@ -150,4 +151,23 @@ fn each_change_has_a_time_that_is_deleted_with_the_reference() {
     assert_eq!(untimed.text().matches("  -\n").count(), 3);
     node.done(&["ref", "rm", "site"]);
     assert!(node.done(&["ref", "ls", "blockraft/ref-time/"]).is_empty());
+}
+
+#[test]
+fn no_front_end_moves_a_reference_to_a_symbolic_link() {
+    let (node, http) = LoneNode::start_with_http();
+    symlink("release", node.folder().join("current")).unwrap();
+    let added = node.run(&["add", "--quiet", "current"]);
+    let link = added.text().trim();
+    let car = node.run(&["export", link]).stdout;
+    for refused in [
+        node.run(&["ref", "set", "www", link]),
+        node.run(&["ref", "set", "www", link, "--no-pin"]),
+        node.run_with(&["import", "--ref", "www"], &car),
+    ] {
+        assert!(refused.code == 2 && refused.stderr.contains("is a symbolic link"), "{}", refused.stderr);
+    }
+    let reply = http.request(&format!("PUT /references/www?cid={link}"), None);
+    assert!(reply.status == 400 && reply.text().contains("is a symbolic link"), "{}", reply.text());
+    assert_eq!(node.run(&["ref", "get", "www"]).code, 3);
 }
