@@ -180,8 +180,7 @@
 //!
 //! # Reading order
 //!
-//! Start with the inputs and outputs, then read the roles and finally their state. `cargo xtask arrows core` prints the
-//! dependencies between the files.
+//! Start with the inputs and outputs, then read the roles and finally their state.
 //!
 //! | file | contents |
 //! |---|---|
