@@ -93,7 +93,7 @@ fn the_names_of_the_program_belong_to_it() {
 fn an_upload_for_a_reference_warns_of_what_would_break_a_site() {
     let node = LoneNode::start();
     std::fs::create_dir(node.folder().join("s")).unwrap();
-    std::os::unix::fs::symlink("s", node.folder().join("current")).unwrap();
+    symlink("s", node.folder().join("current")).unwrap();
     let wrong = "/a /b 301!\n/c /d\ne /f\n";
     for (rules, arguments, warnings) in [
         ("/a /b", "--ref www current/", &[][..]),

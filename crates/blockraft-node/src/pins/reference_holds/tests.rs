@@ -12,6 +12,7 @@ use crate::node::Node;
 use crate::pins::graph::tests::{block, file, is_there, leaf, lone_node};
 use crate::testing::settle::until;
 use crate::testing::virtual_time;
+use crate::write::session::Session;
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_reference_keeps_its_target_until_it_moves_or_is_deleted() {
@@ -58,7 +59,7 @@ async fn single_deletions_spare_the_references_of_an_earlier_release() {
     set_without_pin(&node, "one", 1).await;
     assert_eq!(node.delete(leaf(1).multihash).await.unwrap().outcome, Outcome::HeldByPin);
     set_without_pin(&node, "two", 2).await;
-    let session = node.session().await.unwrap();
+    let session = Session::open(&node).await.unwrap();
     assert_eq!(session.delete(leaf(2).multihash).await.unwrap().outcome, Outcome::HeldByPin);
     assert_eq!(session.delete(leaf(3).multihash).await.unwrap().outcome, Outcome::Deleted);
     node.shutdown().await;
