@@ -5,16 +5,21 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use blockraft_driver::RaftConfig;
+use blockraft_transport::Peer;
+use blockraft_types::{BootNonce, Incarnation, NodeId};
 use parking_lot::Mutex;
+use tokio::sync::oneshot::error::TryRecvError;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
+use crate::batch::Call;
 use crate::error::ErrorKind;
 use crate::node::RaftNode;
 use crate::observer::Measurement;
 use crate::storage::delays::Work;
 use crate::tests::group::{Group, assert_error, pass};
 use crate::tests::list::{Command, List};
+use crate::writes::Writes;
 
 /// Three members that need `fixed` for each call of the application, and `each` more for each command.
 async fn group(fixed: Duration, each: Duration) -> Group {
@@ -61,7 +66,7 @@ pub(super) async fn the_excess_is_refused_early_and_the_rest_succeeds() {
 }
 
 #[tokio::test(start_paused = true)]
-pub(super) async fn the_work_of_callers_that_gave_up_keeps_its_place() {
+async fn the_work_of_callers_that_gave_up_keeps_its_place() {
     for role in [0, 1] {
         let group = group(Duration::ZERO, COST).await;
         offer(&group, &[group.roles()[role]], 10 * COST).await;
@@ -69,6 +74,23 @@ pub(super) async fn the_work_of_callers_that_gave_up_keeps_its_place() {
         group[1].append_entry(Command::Push(0)).await.unwrap();
         assert!(began.elapsed() < Duration::from_secs(2), "a backlog of {:?} was left", began.elapsed());
     }
+}
+
+#[tokio::test(start_paused = true)]
+pub(super) async fn a_batch_keeps_its_place_until_its_fate_is_known() {
+    let own = Peer { node: NodeId(1), incarnation: Incarnation::from_bytes([1; 16]), boot: BootNonce(1) };
+    let request_timeout = Duration::from_secs(10);
+    let writes = Writes::<()>::new(own, request_timeout);
+    let deadline = Instant::now() + request_timeout;
+    let mut call = Box::pin(writes.write(Call::new(), deadline));
+    assert!(timeout(COST, &mut call).await.is_err());
+    let mut batch = writes.begin(Instant::now(), None).unwrap();
+
+    drop(call);
+    writes.expire(deadline);
+    assert_eq!(batch.settled.try_recv(), Err(TryRecvError::Empty));
+    writes.forget(batch.sequence);
+    assert_eq!(batch.settled.try_recv(), Err(TryRecvError::Closed));
 }
 
 #[tokio::test(start_paused = true)]

@@ -25,7 +25,7 @@ const CAUGHT_BY: &[(&str, fn())] = &[
     ("LogSizeForgotten", strain::a_restart_remembers_the_size_of_the_log),
     ("NoLogSpaceForTransfer", strain::a_large_state_catches_up_although_more_than_the_limit_is_written_meanwhile),
     ("TransferHoldsFullLog", strain::a_transfer_that_never_ends_is_given_up_before_writes_wait),
-    ("AbandonedBatchFreesItsPlace", overload::the_work_of_callers_that_gave_up_keeps_its_place),
+    ("AbandonedBatchFreesItsPlace", overload::a_batch_keeps_its_place_until_its_fate_is_known),
 ];
 
 #[test]
