@@ -7,7 +7,7 @@ use std::sync::Arc;
 use blockraft_blocks::{Block, HashCode};
 use blockraft_core::{Config, Options};
 use blockraft_driver::config::CompactionPolicy;
-use blockraft_frames::raft::{self, RaftMessage};
+use blockraft_types::frames::raft::{self, RaftMessage};
 use blockraft_node::{Consistency, MembersError, MembersOutcome, Node, NodeConfig, Standing, StartError};
 use blockraft_tests::tuning::calm;
 use blockraft_tests::{Cluster, PATIENCE, eventually, virtual_time};

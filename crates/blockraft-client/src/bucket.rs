@@ -2,8 +2,8 @@
 
 use core::time::Duration;
 
-use blockraft_frames::EncodeError;
-use blockraft_frames::frame::Frame;
+use blockraft_types::frames::EncodeError;
+use blockraft_types::frames::frame::Frame;
 use blockraft_types::{NodeId, Position};
 use blockraft_wire::client::{BucketAnswer, BucketOperation, BucketStatus, GiveUpReason, Refusal, Response};
 use bytes::Bytes;

@@ -1,7 +1,7 @@
 //! The requests of a backup.
 
-use blockraft_frames::EncodeError;
-use blockraft_frames::frame::Frame;
+use blockraft_types::frames::EncodeError;
+use blockraft_types::frames::frame::Frame;
 use blockraft_types::{NodeId, Position};
 use blockraft_wire::client::{DUMP_BYTES_MAX, DumpAnswer, DumpOperation, Response};
 use bytes::Bytes;

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use blockraft_blocks::{Block, Multihash};
-use blockraft_frames::EncodeError;
+use blockraft_types::frames::EncodeError;
 use blockraft_transport_quic::RequestError;
 use blockraft_types::{NodeId, Position};
 use blockraft_wire::client::{

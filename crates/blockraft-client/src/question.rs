@@ -1,7 +1,7 @@
 //! Requests with the types of their answers.
 
-use blockraft_frames::EncodeError;
-use blockraft_frames::frame::Frame;
+use blockraft_types::frames::EncodeError;
+use blockraft_types::frames::frame::Frame;
 use blockraft_types::Position;
 use blockraft_wire::client::{
     Answer, GraphAnswer, GraphOperation, GraphRequest, GraphResponse, Operation, Refusal, Request, Response,

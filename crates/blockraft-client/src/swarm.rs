@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use blockraft_frames::EncodeError;
-use blockraft_frames::frame::Frame;
+use blockraft_types::frames::EncodeError;
+use blockraft_types::frames::frame::Frame;
 use blockraft_types::{NodeId, Position};
 use blockraft_wire::client::swarm::{FetchStatus, SwarmAnswer, SwarmFault, SwarmOperation};
 use blockraft_wire::client::{GiveUpReason, Response};

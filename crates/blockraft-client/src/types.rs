@@ -9,7 +9,7 @@ pub use blockraft_blocks::hash::UnsupportedHash;
 pub use blockraft_blocks::multihash::ParseMultihashError;
 pub use blockraft_blocks::{Block, Cid, CidTarget, Codec, HashCode, Multihash};
 pub use blockraft_files::{AccessError, BlockAccess, Keeper};
-pub use blockraft_frames::EncodeError;
+pub use blockraft_types::frames::EncodeError;
 #[doc(hidden)]
 pub use blockraft_health::{Names, Verdict};
 pub use blockraft_transport::PeerAddress;

@@ -3,7 +3,7 @@
 //! A batch is sent once and names the leader's term; in any other term the leader refuses the batch. A late batch is
 //! therefore never proposed after its sender has given up.
 
-use blockraft_frames::node::{ForwardResult, NotProposed};
+use blockraft_types::frames::node::{ForwardResult, NotProposed};
 use blockraft_types::{NodeId, Role, Term};
 
 use crate::gate::GateRefusal;

@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use blockraft_core::{Config, ConfigError, Options};
-use blockraft_frames::raft::HEADS_MAX;
+use blockraft_types::frames::raft::HEADS_MAX;
 use thiserror::Error;
 
 use crate::config::DriverConfig;

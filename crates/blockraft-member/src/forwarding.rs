@@ -4,7 +4,7 @@ use blockraft_catalog::AnyOutcome;
 use blockraft_driver::forwarding::answer_of;
 use blockraft_driver::proposal::{Committed, ProposeError, Unknown};
 use blockraft_driver::status::RoleStatus;
-use blockraft_frames::node::{ForwardResult, NotProposed};
+use blockraft_types::frames::node::{ForwardResult, NotProposed};
 use blockraft_types::{NodeId, Position, Role};
 
 use crate::write_course::{CommandFate, Done};

@@ -17,7 +17,7 @@ use blockraft_catalog::{
     AnyCommand, AnyOutcome, Command, ForeignOutcome, GraphOutcome, Outcome, PutOutcome, Request, Settled, TurnRefusal,
 };
 use blockraft_exchange::effect::PutFailure;
-use blockraft_frames::node::NotProposed;
+use blockraft_types::frames::node::NotProposed;
 use blockraft_types::{NodeId, Position, Turn};
 
 use crate::config::NodeLimits;

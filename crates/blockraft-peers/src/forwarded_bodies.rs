@@ -11,7 +11,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use blockraft_frames::raft::RaftMessage;
+use blockraft_types::frames::raft::RaftMessage;
 use blockraft_types::{BodyDigest, EntryHead, EntryKind, Message, NodeId};
 use bytes::Bytes;
 use parking_lot::Mutex;

@@ -7,7 +7,7 @@ use core::time::Duration;
 use std::collections::BTreeSet;
 
 use blockraft_driver::{AppendGate, InForce, Standing, StateMachine};
-use blockraft_frames::node::ChangeMembersResult;
+use blockraft_types::frames::node::ChangeMembersResult;
 use blockraft_types::{ChangeRefusal, MembershipChange, NodeId};
 use thiserror::Error;
 use tokio::time::{Instant, sleep, timeout};

@@ -14,8 +14,8 @@ use blockraft_driver::change::ChangeError;
 use blockraft_driver::read::ReadError as DriverReadError;
 use blockraft_driver::status::RoleStatus;
 use blockraft_driver::{AppendGate, ChangeOutcome, DriverHandle, InForce, StateMachine};
-use blockraft_frames::frame::EncodeError;
-use blockraft_frames::node::{
+use blockraft_types::frames::frame::EncodeError;
+use blockraft_types::frames::node::{
     self, AskerState, ChangeMembers, ChangeMembersResult, Forward, ForwardResult, NodeMessage, NotProposed, ReadIndex,
     ReadIndexResult,
 };

@@ -5,7 +5,7 @@ use core::pin::{Pin, pin};
 use std::sync::Arc;
 
 use blockraft_driver::{AppendGate, Following, ReadError, StateMachine};
-use blockraft_frames::node::{
+use blockraft_types::frames::node::{
     self, AskerState, ChangeMembers, ChangeMembersReply, ChangeMembersResult, Forward, ForwardReply, ForwardResult,
     NodeMessage, NotProposed, ReadIndex, ReadIndexReply, ReadIndexResult,
 };
@@ -25,7 +25,7 @@ pub enum Work {
     Serve(Pin<Box<dyn Future<Output = ()> + Send>>),
     /// Commands to propose.
     Forward(Forwarded),
-    /// A frame of the kind [`Exchange`](blockraft_frames::Kind::Exchange).
+    /// A frame of the kind [`Exchange`](blockraft_types::frames::Kind::Exchange).
     Other {
         /// The sender.
         from: Peer,

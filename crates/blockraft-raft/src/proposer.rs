@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use blockraft_driver::forwarding::{Route, answer_of};
 use blockraft_driver::{Committed, ProposeError, RoleStatus};
-use blockraft_frames::node::{ForwardResult, NotProposed};
+use blockraft_types::frames::node::{ForwardResult, NotProposed};
 use blockraft_peers::Repeat;
 use blockraft_types::Term;
 use bytes::Bytes;

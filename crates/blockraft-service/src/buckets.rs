@@ -1,6 +1,6 @@
 //! Requests about the cluster's bucket.
 
-use blockraft_frames::frame::{EncodeError, Frame};
+use blockraft_types::frames::frame::{EncodeError, Frame};
 use blockraft_node::BucketError;
 use blockraft_transport_quic::ClientName;
 use blockraft_wire::client::{BucketAnswer, BucketOperation, GiveUpReason, Refusal, Response, RetryElsewhereReason};

@@ -1,6 +1,6 @@
 //! Requests of backups.
 
-use blockraft_frames::frame::{EncodeError, Frame};
+use blockraft_types::frames::frame::{EncodeError, Frame};
 use blockraft_transport_quic::ClientName;
 use blockraft_wire::client::{DUMP_BYTES_MAX, DumpOperation, GiveUpReason, Refusal, Response, RetryLaterReason};
 

@@ -1,6 +1,6 @@
 //! Requests that only this node can answer: about its storage, and for a leadership transfer.
 
-use blockraft_frames::frame::{EncodeError, Frame};
+use blockraft_types::frames::frame::{EncodeError, Frame};
 use blockraft_node::{CatalogAudit, Node, ReadError};
 use blockraft_transport_quic::ClientName;
 use blockraft_wire::client::{GiveUpReason, Inspection, InspectionAnswer, Refusal, Response, ScrubCursor, ScrubPage};

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use blockraft_frames::frame::{DecodeError, EncodeError, Frame};
+use blockraft_types::frames::frame::{DecodeError, EncodeError, Frame};
 use blockraft_node::Node;
 use blockraft_transport_quic::{ClientListener, ClientName, ClientRequest};
 use blockraft_wire::client::{AnyRequest, GiveUpReason, PutProgress, Refusal, Response};

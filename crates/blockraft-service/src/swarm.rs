@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::PinId;
-use blockraft_frames::frame::{EncodeError, Frame};
+use blockraft_types::frames::frame::{EncodeError, Frame};
 use blockraft_node::swarm::{FetchError, FetchRequest, Publishing, Swarm, SwarmError, SwarmErrorKind, SwarmKey};
 use blockraft_node::{Consistency, PinError, PinInfo, PinOptions, PinState, ReadError, WriteError};
 use blockraft_transport_quic::ClientName;

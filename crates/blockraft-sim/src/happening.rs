@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 use std::collections::BinaryHeap;
 
-use blockraft_frames::raft;
+use blockraft_types::frames::raft;
 use blockraft_node::{StartError, StopReason};
 use blockraft_transport::Bulk;
 use blockraft_types::Message;

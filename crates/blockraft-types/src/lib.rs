@@ -38,6 +38,7 @@
 
 extern crate alloc;
 
+pub mod frames;
 pub mod chain;
 pub mod digest;
 pub mod entry;

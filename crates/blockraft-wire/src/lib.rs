@@ -1,6 +1,6 @@
 //! The client protocol ([`client`]) and the [`snapshot`] format of a blockraft node.
 //!
-//! Each request and response is a [frame](blockraft_frames::frame): a versioned prelude, a postcard header and raw bodies.
+//! Each request and response is a [frame](blockraft_types::frames::frame): a versioned prelude, a postcard header and raw bodies.
 //!
 //! # Dependencies
 //!
@@ -38,10 +38,10 @@
 //! [`Kind::limits`] for each kind, and at most [`client::BLOCKS_MAX`] blocks in a frame. A stored body keeps its whole
 //! frame in memory.
 //!
-//! [`DecodeError`]: blockraft_frames::DecodeError
-//! [`EncodeError`]: blockraft_frames::EncodeError
-//! [`Kind::limits`]: blockraft_frames::Kind::limits
-//! [`Limits`]: blockraft_frames::Limits
+//! [`DecodeError`]: blockraft_types::frames::DecodeError
+//! [`EncodeError`]: blockraft_types::frames::EncodeError
+//! [`Kind::limits`]: blockraft_types::frames::Kind::limits
+//! [`Limits`]: blockraft_types::frames::Limits
 
 pub mod client;
 pub mod snapshot;

@@ -7,9 +7,9 @@
 #[path = "wire/samples.rs"]
 mod samples;
 
-use blockraft_frames::frame::PRELUDE_BYTES;
-use blockraft_frames::raft::{self, HEADS_MAX, MESSAGES_MAX, RaftMessage};
-use blockraft_frames::{DecodeError, EncodeError, Kind};
+use blockraft_types::frames::frame::PRELUDE_BYTES;
+use blockraft_types::frames::raft::{self, HEADS_MAX, MESSAGES_MAX, RaftMessage};
+use blockraft_types::frames::{DecodeError, EncodeError, Kind};
 use blockraft_types::message::{AppendEntries, StreamEpoch, TimeoutNow};
 use blockraft_types::{
     BodyDigest, ChainDigest, EntryHead, EntryKind, GroupId, Incarnation, LogIndex, Membership, Message, NodeId,

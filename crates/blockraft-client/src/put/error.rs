@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
-use blockraft_frames::EncodeError;
+use blockraft_types::frames::EncodeError;
 use blockraft_types::NodeId;
 use blockraft_wire::client::GiveUpReason;
 use thiserror::Error;

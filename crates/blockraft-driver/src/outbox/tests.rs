@@ -1,6 +1,6 @@
 use std::sync::Arc;
 
-use blockraft_frames::raft;
+use blockraft_types::frames::raft;
 use blockraft_transport::{Incoming, Network, Peer, Transport};
 use blockraft_types::message::{AppendEntries, StreamEpoch};
 use blockraft_types::{

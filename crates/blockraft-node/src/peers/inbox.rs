@@ -10,7 +10,7 @@ use std::sync::Arc;
 use blockraft_blocks::VouchedBlock;
 use blockraft_exchange::Input;
 use blockraft_exchange::message::BulkHeader;
-use blockraft_frames::frame;
+use blockraft_types::frames::frame;
 use blockraft_member::decoded::DecodedBodies;
 use blockraft_member::snapshot::received_chunk;
 use blockraft_peers::Work;

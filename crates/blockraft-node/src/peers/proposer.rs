@@ -6,7 +6,7 @@ use blockraft_blocks::Block;
 use blockraft_catalog::ClusterVersion;
 use blockraft_cold::Rows;
 use blockraft_driver::forwarding::Route;
-use blockraft_frames::node::NotProposed;
+use blockraft_types::frames::node::NotProposed;
 use blockraft_member::decoded::{Decoded, DecodedBodies};
 use blockraft_member::forwarding::BatchFate;
 use blockraft_peers::{Forwarded, Repeat};

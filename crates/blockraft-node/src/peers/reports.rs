@@ -1,7 +1,7 @@
 //! Requests for the members' reports, and their responses, on the control lane.
 
-use blockraft_frames::Kind;
-use blockraft_frames::frame::{self, DecodeError, EncodeError};
+use blockraft_types::frames::Kind;
+use blockraft_types::frames::frame::{self, DecodeError, EncodeError};
 use blockraft_types::NodeId;
 use blockraft_wire::client::MemberReport;
 use bytes::Bytes;

@@ -16,7 +16,7 @@ use blockraft_exchange::message::{BulkHeader, Message};
 use blockraft_exchange::payload::Named;
 use blockraft_exchange::ticket::{CheckTicket, ExportTicket};
 use blockraft_exchange::{Chunk, Effect, Input};
-use blockraft_frames::frame::EncodeError;
+use blockraft_types::frames::frame::EncodeError;
 use blockraft_member::applied_feed::AppliedFeed;
 use blockraft_member::inline_pending::InlinePending;
 use blockraft_member::pacing::rounds::SMALL_BYTES_MAX;

@@ -4,8 +4,8 @@ use core::ops::RangeInclusive;
 
 use blockraft_blocks::{Multihash, VouchedBlock};
 use blockraft_exchange::message::{BulkHeader, Message};
-use blockraft_frames::Kind;
-use blockraft_frames::frame::{self, DecodeError, EncodeError, PRELUDE_BYTES};
+use blockraft_types::frames::Kind;
+use blockraft_types::frames::frame::{self, DecodeError, EncodeError, PRELUDE_BYTES};
 use blockraft_types::RemoteTicket;
 use bytes::{Bytes, BytesMut};
 use serde::de::DeserializeOwned;

@@ -3,8 +3,8 @@
 use core::time::Duration;
 use std::collections::BTreeMap;
 
-use blockraft_frames::Kind;
-use blockraft_frames::frame::{self, DecodeError, EncodeError};
+use blockraft_types::frames::Kind;
+use blockraft_types::frames::frame::{self, DecodeError, EncodeError};
 use blockraft_transport::Transport;
 use blockraft_types::NodeId;
 use blockraft_wire::client::KeyReport;

@@ -19,7 +19,7 @@ use blockraft_catalog::{AnyCommand, Command, Request};
 use blockraft_exchange::Input;
 use blockraft_exchange::effect::PutFailure;
 use blockraft_exchange::ticket::PutId;
-use blockraft_frames::node::NotProposed;
+use blockraft_types::frames::node::NotProposed;
 use blockraft_member::config::NodeLimits;
 use blockraft_member::forwarding::BatchFate;
 use blockraft_member::freshness::Moment;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use blockraft_frames::raft::{self, RaftMessage};
+use blockraft_types::frames::raft::{self, RaftMessage};
 use blockraft_test_inputs::check_parser;
 use blockraft_types::message::{AppendEntries, StreamEpoch};
 use blockraft_types::{

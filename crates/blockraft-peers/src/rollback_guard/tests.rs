@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use blockraft_driver::high_water::{HighWaterMark, HighWaterMarks};
 use blockraft_driver::rollback_check::{RollbackCheck, RolledBack};
 use blockraft_driver::{Outbox, TransportOutbox};
-use blockraft_frames::node::{self, NodeMessage, RecallReply};
+use blockraft_types::frames::node::{self, NodeMessage, RecallReply};
 use blockraft_transport::{Bulk, BulkError, Incoming, Network, Peer, PeerAddress, PeerStatus, SendError, Transport};
 use blockraft_types::message::{Ballot, CampaignId, CampaignReason, RequestVote, RequestVoteReply, VoteVerdict};
 use blockraft_types::{BootNonce, GroupId, Incarnation, LogIndex, Membership, Message, NodeId, Position, Term};

@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use blockraft_frames::node::NodeMessage;
+use blockraft_types::frames::node::NodeMessage;
 use blockraft_types::NodeId;
 use tokio::task::JoinSet;
 

@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 
 use blockraft_catalog::MemoryTable;
 use blockraft_exchange::message::BulkHeader;
-use blockraft_frames::{Kind, frame};
+use blockraft_types::frames::{Kind, frame};
 use blockraft_log::{FailingWrite, FaultyLog, LogFaults, MemoryLog, Reached};
 use blockraft_node::simulation::{Process, TaskId, Work};
 use blockraft_node::start::start_inspected;

@@ -1,7 +1,7 @@
 //! Any bytes as a frame between nodes: a value that is written and read again, or an error.
 #![no_main]
 
-use blockraft_frames::node;
+use blockraft_types::frames::node;
 use bytes::Bytes;
 use libfuzzer_sys::fuzz_target;
 

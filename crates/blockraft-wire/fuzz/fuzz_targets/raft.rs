@@ -1,7 +1,7 @@
 //! Any bytes as a frame of consensus: a value that is written and read again, or an error.
 #![no_main]
 
-use blockraft_frames::raft;
+use blockraft_types::frames::raft;
 use bytes::Bytes;
 use libfuzzer_sys::fuzz_target;
 

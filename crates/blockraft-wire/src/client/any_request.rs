@@ -1,7 +1,7 @@
 //! A client's request of any kind, for the node that receives it.
 
-use blockraft_frames::frame::{self, DecodeError};
-use blockraft_frames::kind::Kind;
+use blockraft_types::frames::frame::{self, DecodeError};
+use blockraft_types::frames::kind::Kind;
 use bytes::Bytes;
 
 use crate::client::bucket::BucketOperation;

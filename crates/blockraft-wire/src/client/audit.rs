@@ -4,7 +4,7 @@
 
 use core::fmt;
 
-use blockraft_frames::bounded;
+use blockraft_types::frames::bounded;
 use blockraft_types::{LogIndex, NodeId};
 use serde::{Deserialize, Serialize};
 

@@ -1,6 +1,6 @@
 //! Requests about a cluster's bucket, and its status.
 
-use blockraft_frames::bounded;
+use blockraft_types::frames::bounded;
 use blockraft_types::NodeId;
 use serde::{Deserialize, Serialize};
 

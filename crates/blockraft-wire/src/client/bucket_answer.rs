@@ -1,6 +1,6 @@
 //! The answer to a request about the bucket.
 
-use blockraft_frames::bounded;
+use blockraft_types::frames::bounded;
 use serde::{Deserialize, Serialize};
 
 use crate::client::bucket::BucketStatus;

@@ -1,7 +1,7 @@
 //! The requests of a backup: the catalog at one moment, and the blocks of that moment.
 
 use blockraft_blocks::Multihash;
-use blockraft_frames::bounded;
+use blockraft_types::frames::bounded;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 

@@ -1,7 +1,7 @@
 //! Requests about graphs of blocks: imports, pins and collection.
 
 use blockraft_blocks::{Codec, Multihash};
-use blockraft_frames::bounded;
+use blockraft_types::frames::bounded;
 use blockraft_types::{ImportId, LogIndex, NodeId, Turn};
 use serde::{Deserialize, Serialize};
 

@@ -2,7 +2,7 @@
 //!
 //! The format is a list of optional numbers. A later release appends numbers, which this release skips.
 
-use blockraft_frames::bounded;
+use blockraft_types::frames::bounded;
 use serde::{Deserialize, Serialize};
 
 /// The health of a node's disk and copies, in the node's own view.

@@ -1,7 +1,7 @@
 //! Requests to one particular node: for its health, steps of a scrub, its use of the bucket, and leadership transfer.
 
 use blockraft_blocks::Multihash;
-use blockraft_frames::bounded;
+use blockraft_types::frames::bounded;
 use blockraft_types::NodeId;
 use serde::{Deserialize, Serialize};
 

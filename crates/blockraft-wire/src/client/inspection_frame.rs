@@ -1,7 +1,7 @@
 //! The frames of inspections and of their answers.
 
-use blockraft_frames::frame::{self, DecodeError, EncodeError, Frame};
-use blockraft_frames::kind::Kind;
+use blockraft_types::frames::frame::{self, DecodeError, EncodeError, Frame};
+use blockraft_types::frames::kind::Kind;
 use blockraft_types::Position;
 use bytes::Bytes;
 

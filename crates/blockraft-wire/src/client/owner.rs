@@ -1,6 +1,6 @@
 //! The owners of pins: their rights and their usage.
 
-use blockraft_frames::bounded;
+use blockraft_types::frames::bounded;
 use serde::{Deserialize, Serialize};
 
 use crate::client::pin_options::PinExtent;

@@ -1,6 +1,6 @@
 //! New values for an existing pin.
 
-use blockraft_frames::bounded;
+use blockraft_types::frames::bounded;
 use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::client::pin_options::{NOTES_MAX, Note};

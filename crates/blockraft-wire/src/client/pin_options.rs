@@ -1,7 +1,7 @@
 //! The options for setting and removing pins, alike for a client and for a node.
 
 use blockraft_blocks::Cid;
-use blockraft_frames::bounded;
+use blockraft_types::frames::bounded;
 use serde::{Deserialize, Serialize};
 
 use crate::client::cid_bytes;

@@ -1,7 +1,7 @@
 //! A search among pins, and its pages.
 
 use blockraft_blocks::Cid;
-use blockraft_frames::bounded;
+use blockraft_types::frames::bounded;
 use serde::{Deserialize, Serialize};
 
 use crate::client::cid_bytes;

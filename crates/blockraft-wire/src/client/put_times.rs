@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use blockraft_frames::bounded;
+use blockraft_types::frames::bounded;
 use serde::{Deserialize, Serialize};
 
 /// How long the stages of puts took at a node since its process started.

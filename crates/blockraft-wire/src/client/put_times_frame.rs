@@ -3,8 +3,8 @@
 //! The two have types of their own beside [`Request`](crate::client::Request) and
 //! [`Response`](crate::client::Response), which reads a refusal.
 
-use blockraft_frames::frame::{self, DecodeError, EncodeError, Frame};
-use blockraft_frames::kind::Kind;
+use blockraft_types::frames::frame::{self, DecodeError, EncodeError, Frame};
+use blockraft_types::frames::kind::Kind;
 use blockraft_types::Position;
 use bytes::Bytes;
 

@@ -1,7 +1,7 @@
 //! Named references to CIDs.
 
 use blockraft_blocks::Cid;
-use blockraft_frames::bounded;
+use blockraft_types::frames::bounded;
 use blockraft_types::Position;
 use serde::{Deserialize, Serialize};
 

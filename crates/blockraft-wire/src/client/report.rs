@@ -3,7 +3,7 @@
 //! The order of the fields is part of the wire format. The last fields travel in a byte string, the extension, so that a
 //! later release can append more.
 
-use blockraft_frames::bounded;
+use blockraft_types::frames::bounded;
 use blockraft_types::NodeId;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -161,7 +161,7 @@ fn next_field<T: DeserializeOwned + Default>(bytes: &[u8]) -> (T, &[u8]) {
 
 /// A text of limited length, which is empty for `None`.
 mod short_text {
-    use blockraft_frames::bounded;
+    use blockraft_types::frames::bounded;
     use serde::{Deserializer, Serializer};
 
     pub(super) fn serialize<S: Serializer>(text: &Option<String>, serializer: S) -> Result<S::Ok, S::Error> {

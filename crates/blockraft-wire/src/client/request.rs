@@ -2,11 +2,11 @@
 
 use blockraft_blocks::block::VerifyError;
 use blockraft_blocks::{Block, Multihash};
-use blockraft_frames::bounded;
-use blockraft_frames::change::WireChange;
-use blockraft_frames::frame::{self, DecodeError, EncodeError, Frame};
-use blockraft_frames::header::BodyReader;
-use blockraft_frames::kind::Kind;
+use blockraft_types::frames::bounded;
+use blockraft_types::frames::change::WireChange;
+use blockraft_types::frames::frame::{self, DecodeError, EncodeError, Frame};
+use blockraft_types::frames::header::BodyReader;
+use blockraft_types::frames::kind::Kind;
 use blockraft_types::{MembershipChange, Position, Turn};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};

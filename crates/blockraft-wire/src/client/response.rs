@@ -1,10 +1,10 @@
 //! The responses of nodes to clients.
 
 use blockraft_blocks::Multihash;
-use blockraft_frames::bounded;
-use blockraft_frames::frame::{self, DecodeError, EncodeError, Frame};
-use blockraft_frames::header::BodyReader;
-use blockraft_frames::kind::Kind;
+use blockraft_types::frames::bounded;
+use blockraft_types::frames::frame::{self, DecodeError, EncodeError, Frame};
+use blockraft_types::frames::header::BodyReader;
+use blockraft_types::frames::kind::Kind;
 use blockraft_types::{ChangeRefusal, Position, SessionId};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};

@@ -2,7 +2,7 @@
 
 use core::net::SocketAddr;
 
-use blockraft_frames::bounded;
+use blockraft_types::frames::bounded;
 use blockraft_types::{ClusterId, GroupId, Incarnation, LogIndex, LostTail, NodeId, Position, Role, Term};
 use serde::{Deserialize, Serialize};
 

@@ -3,7 +3,7 @@
 use core::fmt;
 
 use blockraft_blocks::Cid;
-use blockraft_frames::bounded;
+use blockraft_types::frames::bounded;
 use blockraft_types::NodeId;
 use serde::{Deserialize, Serialize};
 

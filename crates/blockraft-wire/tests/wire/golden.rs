@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
 
-use blockraft_frames::node::{self, AskerState, NodeMessage, ReadIndex};
+use blockraft_types::frames::node::{self, AskerState, NodeMessage, ReadIndex};
 use blockraft_types::{GroupId, LogIndex, Term};
 use bytes::Bytes;
 

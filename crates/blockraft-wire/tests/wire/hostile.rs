@@ -1,7 +1,7 @@
 //! Any bytes give a value or an error.
 
-use blockraft_frames::frame::PRELUDE_BYTES;
-use blockraft_frames::{DecodeError, Kind, Prelude, node};
+use blockraft_types::frames::frame::PRELUDE_BYTES;
+use blockraft_types::frames::{DecodeError, Kind, Prelude, node};
 use bytes::Bytes;
 use proptest::prelude::*;
 
@@ -118,7 +118,7 @@ fn a_header_that_isnt_one_is_refused() {
 #[cfg(seeded_bugs)]
 #[test]
 fn a_decoder_that_panics_is_noticed() {
-    use blockraft_frames::planted;
+    use blockraft_types::frames::planted;
     planted::choose(Some("ErrorsPanic"));
     let noticed = std::panic::catch_unwind(a_header_that_isnt_one_is_refused);
     planted::choose(None);

@@ -3,8 +3,8 @@
 use std::fmt::Debug;
 
 use blockraft_blocks::{Cid, Codec, HashCode, Multihash};
-use blockraft_frames::frame::PRELUDE_BYTES;
-use blockraft_frames::{DecodeError, EncodeError, Frame};
+use blockraft_types::frames::frame::PRELUDE_BYTES;
+use blockraft_types::frames::{DecodeError, EncodeError, Frame};
 use blockraft_test_inputs::check_parser;
 use blockraft_types::{ImportId, LogIndex, Position, Sequence, SessionId, Turns};
 use blockraft_wire::client::graph::{PinExtent, PinId};

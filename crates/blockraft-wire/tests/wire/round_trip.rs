@@ -1,6 +1,6 @@
 //! Written frames can be read back, and decoding never copies bodies.
 
-use blockraft_frames::{Kind, frame};
+use blockraft_types::frames::{Kind, frame};
 use blockraft_wire::client::{Operation, Request};
 use bytes::Bytes;
 use proptest::prelude::*;

@@ -3,12 +3,12 @@
 use std::net::SocketAddr;
 
 use blockraft_blocks::{Block, HashCode, Multihash};
-use blockraft_frames::node::{
+use blockraft_types::frames::node::{
     ChangeMembers, ChangeMembersReply, ChangeMembersResult, Forward, ForwardReply, ForwardResult, NodeMessage,
     NotProposed, ReadIndex, ReadIndexReply, ReadIndexResult, Recall, RecallReply,
 };
-use blockraft_frames::raft::RaftMessage;
-use blockraft_frames::{DecodeError, EncodeError, Kind, node, raft};
+use blockraft_types::frames::raft::RaftMessage;
+use blockraft_types::frames::{DecodeError, EncodeError, Kind, node, raft};
 use blockraft_types::message::{
     AppendEntries, AppendEntriesReply, AppendVerdict, Ballot, CampaignId, CampaignReason, ConflictHint, Heartbeat,
     HeartbeatReply, InstallSnapshot, InstallSnapshotReply, ReadRound, RequestVote, RequestVoteReply, StreamEpoch,
@@ -51,8 +51,8 @@ impl Sample {
         match self {
             Self::Raft(messages) => raft::encode(messages),
             Self::Node(message) => node::encode(message),
-            Self::Request(request) => request.encode().map(blockraft_frames::Frame::into_contiguous),
-            Self::Response(response) => response.encode().map(blockraft_frames::Frame::into_contiguous),
+            Self::Request(request) => request.encode().map(blockraft_types::frames::Frame::into_contiguous),
+            Self::Response(response) => response.encode().map(blockraft_types::frames::Frame::into_contiguous),
         }
     }
 

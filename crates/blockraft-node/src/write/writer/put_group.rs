@@ -8,7 +8,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, Multihash};
-use blockraft_frames::node::NotProposed;
+use blockraft_types::frames::node::NotProposed;
 use blockraft_member::freshness::Moment;
 use blockraft_member::pacing::rounds::SMALL_BYTES_MAX;
 use blockraft_member::write_course::{CommandFate, Copy, Done, Step, WriteCourse};

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use blockraft_catalog::batch::{BatchBuilder, BatchLimits};
 use blockraft_catalog::{ClusterVersion, Request, RequestCommand};
-use blockraft_frames::node::NotProposed;
+use blockraft_types::frames::node::NotProposed;
 use blockraft_member::forwarding::BatchFate;
 use blockraft_member::write_batch::Submission;
 use blockraft_peers::Repeat;

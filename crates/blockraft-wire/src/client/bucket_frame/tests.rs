@@ -1,6 +1,6 @@
 //! Golden bytes of requests about the bucket, and the status of other releases.
 
-use blockraft_frames::frame::PRELUDE_BYTES;
+use blockraft_types::frames::frame::PRELUDE_BYTES;
 use blockraft_types::NodeId;
 
 use crate::client::bucket::{BucketMember, BucketOperation, BucketPhase, BucketStatus, BucketTraffic};

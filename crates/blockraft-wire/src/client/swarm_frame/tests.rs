@@ -1,7 +1,7 @@
 //! Golden bytes of requests about the IPFS network.
 
 use blockraft_blocks::Cid;
-use blockraft_frames::frame::PRELUDE_BYTES;
+use blockraft_types::frames::frame::PRELUDE_BYTES;
 use blockraft_types::{LogIndex, NodeId, Position, Term};
 
 use crate::client::graph::{PinId, PinProgress};

@@ -8,13 +8,13 @@
 //! proposed after its sender gave up and the cluster moved on. Commands and outcomes are encoded by the state machine,
 //! and the codec doesn't read them.
 
-use blockraft_types::{ChangeRefusal, GroupId, LogIndex, MembershipChange, NodeId, Position, RemoteTicket, Term};
+use crate::{ChangeRefusal, GroupId, LogIndex, MembershipChange, NodeId, Position, RemoteTicket, Term};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::change::WireChange;
-use crate::frame::{self, DecodeError, EncodeError};
-use crate::kind::Kind;
+use crate::frames::change::WireChange;
+use crate::frames::frame::{self, DecodeError, EncodeError};
+use crate::frames::kind::Kind;
 
 /// Any question or answer between two nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -220,7 +220,7 @@ pub struct RecallReply {
 /// Writes a frame.
 ///
 /// # Errors
-/// A frame beyond [`CONTROL_FRAME_BYTES_MAX`](crate::kind::CONTROL_FRAME_BYTES_MAX).
+/// A frame beyond [`CONTROL_FRAME_BYTES_MAX`](crate::frames::kind::CONTROL_FRAME_BYTES_MAX).
 pub fn encode(message: &NodeMessage) -> Result<Bytes, EncodeError> {
     encode_frame(message).map(frame::Frame::into_contiguous)
 }

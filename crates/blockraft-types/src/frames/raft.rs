@@ -4,20 +4,20 @@
 //! order of their heads, and are decoded as slices of the frame. The codec compares only the lengths of bodies; the
 //! receiver checks each body against the *digest* in its head.
 
-use blockraft_types::entry::EntryHead;
-use blockraft_types::kind::EntryKind;
-use blockraft_types::message::{
+use crate::entry::EntryHead;
+use crate::kind::EntryKind;
+use crate::message::{
     AppendEntries, AppendEntriesReply, Heartbeat, HeartbeatReply, InstallSnapshot, InstallSnapshotReply, RequestVote,
     RequestVoteReply, StreamEpoch, TimeoutNow,
 };
-use blockraft_types::{ChainDigest, GroupId, LogIndex, Membership, Message, Position, Term};
+use crate::{ChainDigest, GroupId, LogIndex, Membership, Message, Position, Term};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::budget::Budget;
-use crate::frame::{self, DecodeError, EncodeError, Frame};
-use crate::header::{BodyReader, HeaderReader};
-use crate::kind::Kind;
+use crate::frames::budget::Budget;
+use crate::frames::frame::{self, DecodeError, EncodeError, Frame};
+use crate::frames::header::{BodyReader, HeaderReader};
+use crate::frames::kind::Kind;
 
 /// A message of a group.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,7 +43,7 @@ impl RaftMessage {
 ///
 /// # Errors
 /// Bodies that don't fit their heads, more than [`MESSAGES_MAX`] messages or [`HEADS_MAX`] heads, a frame beyond
-/// [`CONTROL_FRAME_BYTES_MAX`](crate::kind::CONTROL_FRAME_BYTES_MAX), or a frame that no reader would accept: the
+/// [`CONTROL_FRAME_BYTES_MAX`](crate::frames::kind::CONTROL_FRAME_BYTES_MAX), or a frame that no reader would accept: the
 /// limit is about 90 small memberships in a row.
 pub fn encode(messages: &[RaftMessage]) -> Result<Bytes, EncodeError> {
     encode_frame(messages).map(Frame::into_contiguous)

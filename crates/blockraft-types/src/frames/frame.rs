@@ -19,8 +19,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use thiserror::Error;
 
-use crate::header::{HeaderReader, HeaderWriter};
-use crate::kind::{Kind, Limits};
+use crate::frames::header::{HeaderReader, HeaderWriter};
+use crate::frames::kind::{Kind, Limits};
 
 /// An encoded frame, whose bodies are not copied.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -287,7 +287,7 @@ impl Prelude {
 ///
 /// # Examples
 /// ```
-/// use blockraft_frames::{Kind, frame};
+/// use blockraft_types::frames::{Kind, frame};
 /// use bytes::Bytes;
 ///
 /// let frame = frame::encode(Kind::Exchange, &(7u64, "a header"), vec![Bytes::from_static(b"a body")])?;

@@ -1,10 +1,10 @@
 //! The encoding of a change of members, with bounded lengths.
 
-use blockraft_types::membership::{ADDRESS_BYTES_MAX, MEMBERS_MAX};
-use blockraft_types::{Incarnation, MembershipChange, NodeId};
+use crate::membership::{ADDRESS_BYTES_MAX, MEMBERS_MAX};
+use crate::{Incarnation, MembershipChange, NodeId};
 use serde::{Deserialize, Serialize};
 
-use crate::bounded;
+use crate::frames::bounded;
 
 /// A [`MembershipChange`] as encoded in a header.
 ///

@@ -5,9 +5,9 @@ use core::fmt;
 /// The kind of a frame, encoded in its third byte by a number that never changes its meaning.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Kind {
-    /// Messages of consensus between two members, of one or of many groups: see [`raft`](crate::raft).
+    /// Messages of consensus between two members, of one or of many groups: see [`raft`](crate::frames::raft).
     Raft,
-    /// Questions between nodes outside of consensus: see [`node`](crate::node).
+    /// Questions between nodes outside of consensus: see [`node`](crate::frames::node).
     Node,
     /// A request of a client to a node.
     ClientRequest,

@@ -3,8 +3,8 @@
 //! Some decoded types are many times larger than their shortest encoding. Without a budget, a peer could make a node
 //! allocate a multiple of the bytes sent.
 
-use crate::frame::DecodeError;
-use crate::kind::Kind;
+use crate::frames::frame::DecodeError;
+use crate::frames::kind::Kind;
 
 /// The rest of a frame's budget.
 #[derive(Debug)]
