@@ -5,7 +5,7 @@ use std::io::{self, IoSlice};
 use std::sync::Arc;
 
 use blockraft_log::WriteTotals;
-use blockraft_log_directory::{Urgency, Watermark};
+use blockraft_log::directory::{Urgency, Watermark};
 
 use crate::frame::{Change, Frame, Salt};
 use crate::reader::Reader;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use blockraft_log::{ENTRY_OVERHEAD_BYTES, LogReader, ReadError};
-use blockraft_log_directory::Volume;
+use blockraft_log::directory::Volume;
 use blockraft_types::{Entry, GroupId, LogIndex};
 use bytes::Bytes;
 use parking_lot::RwLock;

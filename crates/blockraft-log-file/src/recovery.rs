@@ -5,7 +5,7 @@ use std::io;
 use std::sync::Arc;
 
 use blockraft_log::{LogState, ReadError};
-use blockraft_log_directory::Volume;
+use blockraft_log::directory::Volume;
 use blockraft_types::GroupId;
 
 use crate::error::OpenError;

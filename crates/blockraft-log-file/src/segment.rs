@@ -2,7 +2,7 @@
 
 use std::io;
 
-use blockraft_log_directory::{Engine, Volume, VolumeFile};
+use blockraft_log::directory::{Engine, Volume, VolumeFile};
 
 use crate::frame::Salt;
 

@@ -10,7 +10,7 @@ use std::io;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use blockraft_log_directory::{self as shared, Engine, Volume, Watermark, open_format, raise_format};
+use blockraft_log::directory::{self as shared, Engine, Volume, Watermark, open_format, raise_format};
 use blockraft_page_cache::reconcile;
 
 use crate::error::OpenError;

@@ -3,7 +3,7 @@
 use std::io;
 
 use blockraft_log::{Cause, Damage};
-use blockraft_log_directory::Refusal;
+use blockraft_log::directory::Refusal;
 use thiserror::Error;
 
 /// Why a log wasn't opened.

@@ -59,6 +59,7 @@
 //!
 //! The state of a log is held in memory: a position per term, and the configurations in entries that are not compacted.
 
+pub mod directory;
 pub mod admission;
 pub mod batch;
 pub mod cause;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, IoSlice};
 use std::sync::Arc;
 
-use blockraft_log_directory::{Volume, VolumeFile};
+use blockraft_log::directory::{Volume, VolumeFile};
 use parking_lot::{Mutex, MutexGuard};
 use rand_xoshiro::SplitMix64;
 use rand_xoshiro::rand_core::{Rng, SeedableRng};

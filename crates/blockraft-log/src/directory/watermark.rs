@@ -4,9 +4,9 @@ use std::io::{self, IoSlice};
 
 use blockraft_types::BodyDigest;
 
-use crate::engine::Engine;
-use crate::format::Refusal;
-use crate::volume::{Volume, VolumeFile};
+use crate::directory::engine::Engine;
+use crate::directory::format::Refusal;
+use crate::directory::volume::{Volume, VolumeFile};
 
 /// A lower limit for the number of writes in a log. Without it, a damaged last write would look like a torn one.
 ///

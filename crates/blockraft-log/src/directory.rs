@@ -18,7 +18,7 @@
 //! A RocksDB log also has a `FORMAT` file, so each engine refuses the others' directories. No two engines share the
 //! name of any other file.
 
-mod directory;
+mod locked;
 mod engine;
 mod format;
 mod migration;
@@ -26,8 +26,8 @@ mod volume;
 mod watermark;
 
 #[doc(hidden)]
-pub use crate::{
-    directory::{Directory, Reconcile},
+pub use crate::directory::{
+    locked::{Directory, Reconcile},
     engine::Engine,
     format::{Refusal, open_format, raise_format},
     migration::open_or_migrate,

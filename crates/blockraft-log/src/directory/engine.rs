@@ -1,6 +1,6 @@
 //! The log engines, and the names of their files.
 
-/// An engine that keeps its log in a [`Directory`](crate::Directory).
+/// An engine that keeps its log in a [`Directory`](crate::directory::Directory).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_enums, reason = "only our own crates of the same version use it")]
 pub enum Engine {

@@ -2,10 +2,10 @@
 
 use std::io;
 
-use blockraft_log::Cause;
+use crate::Cause;
 
-use crate::engine::Engine;
-use crate::volume::Volume;
+use crate::directory::engine::Engine;
+use crate::directory::volume::Volume;
 
 /// Returns the log's format version, which is at most `latest`.
 ///

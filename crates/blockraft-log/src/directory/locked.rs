@@ -6,8 +6,8 @@ use std::path::{self, Path, PathBuf};
 
 use blockraft_platform::{DataPath, FileExt, LockFile, open_lock_file, sync_directory};
 
-use crate::format::{LOCK, Refusal};
-use crate::volume::{Volume, VolumeFile};
+use crate::directory::format::{LOCK, Refusal};
+use crate::directory::volume::{Volume, VolumeFile};
 
 /// A log's directory. Dropping it releases the lock.
 #[derive(Debug)]
