@@ -47,6 +47,7 @@
 //! # }
 //! ```
 
+pub mod kubo_layout;
 pub mod block;
 pub mod cid;
 pub mod convert;

@@ -6,9 +6,9 @@ use std::panic::resume_unwind;
 use std::path::Path;
 use std::thread;
 
-use blockraft_flatfs_layout::entries::Entries;
-use blockraft_flatfs_layout::names::SHARDING;
-use blockraft_flatfs_layout::sharding::Place;
+use blockraft_blocks::kubo_layout::entries::Entries;
+use blockraft_blocks::kubo_layout::names::SHARDING;
+use blockraft_blocks::kubo_layout::sharding::Place;
 use parking_lot::Mutex;
 
 use crate::access::Access;

@@ -5,8 +5,8 @@ use std::io::{self, ErrorKind, Read, Write};
 use std::path::{self, Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use blockraft_flatfs_layout::names::{LOST_AND_FOUND, SHARDING};
-use blockraft_flatfs_layout::sharding::{self, DEFAULT_SHARDING, Place, Sharding};
+use blockraft_blocks::kubo_layout::names::{LOST_AND_FOUND, SHARDING};
+use blockraft_blocks::kubo_layout::sharding::{self, DEFAULT_SHARDING, Place, Sharding};
 use blockraft_platform::{DataPath, LockFile, durable_file};
 
 use crate::access::Access;

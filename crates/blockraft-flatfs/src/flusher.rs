@@ -2,7 +2,7 @@
 
 use std::io;
 
-use blockraft_flatfs_layout::sharding::Place;
+use blockraft_blocks::kubo_layout::sharding::Place;
 use parking_lot::Mutex;
 
 use crate::access::Access;

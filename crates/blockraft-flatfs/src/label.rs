@@ -2,7 +2,7 @@
 
 use std::io::{self, ErrorKind, Read};
 
-use blockraft_flatfs_layout::names::OWNER;
+use blockraft_blocks::kubo_layout::names::OWNER;
 
 use crate::directory::{Directory, Durability, found};
 

@@ -4,8 +4,8 @@ use std::fs::{self, Metadata};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
-use blockraft_flatfs_layout::entries::Entries;
-use blockraft_flatfs_layout::sharding::Sharding;
+use blockraft_blocks::kubo_layout::entries::Entries;
+use blockraft_blocks::kubo_layout::sharding::Sharding;
 
 /// Fails if a put or a delete would, because that stops a member. `TEMPORARY` must not exist.
 pub(crate) fn check_writable(root: &Path, sharding: Sharding) -> io::Result<()> {

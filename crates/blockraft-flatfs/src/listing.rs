@@ -4,9 +4,9 @@ use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
-use blockraft_flatfs_layout::entries::{Entries, Entry};
-use blockraft_flatfs_layout::names::{decode_key, encode_key};
-use blockraft_flatfs_layout::sharding::Sharding;
+use blockraft_blocks::kubo_layout::entries::{Entries, Entry};
+use blockraft_blocks::kubo_layout::names::{decode_key, encode_key};
+use blockraft_blocks::kubo_layout::sharding::Sharding;
 use cid::Cid;
 use cid::multihash::Multihash;
 

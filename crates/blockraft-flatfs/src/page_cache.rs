@@ -9,7 +9,7 @@ use std::fs::File;
 use std::hash::{BuildHasher, RandomState};
 use std::time::SystemTime;
 
-use blockraft_flatfs_layout::sharding::Place;
+use blockraft_blocks::kubo_layout::sharding::Place;
 use parking_lot::Mutex;
 
 #[derive(Debug)]

@@ -4,8 +4,8 @@ use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::sync::Arc;
 
-use blockraft_flatfs_layout::names::OWNER;
-use blockraft_flatfs_layout::sharding::Place;
+use blockraft_blocks::kubo_layout::names::OWNER;
+use blockraft_blocks::kubo_layout::sharding::Place;
 use blockraft_raft_blocks::{CidStore, StoreResult};
 use bytes::Bytes;
 use cid::Cid;

@@ -5,7 +5,7 @@ use std::io::ErrorKind;
 #[cfg(unix)]
 use std::os::unix::fs::{MetadataExt, symlink};
 
-use blockraft_flatfs_layout::sharding::DEFAULT_SHARDING;
+use blockraft_blocks::kubo_layout::sharding::DEFAULT_SHARDING;
 use blockraft_platform::Volume;
 use blockraft_raft_blocks::CidStore;
 use cid::Cid;

@@ -4,7 +4,7 @@ use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::{fmt, fs};
 
-use blockraft_flatfs_layout::sharding::{DEFAULT_SHARDING, Place, Sharding};
+use blockraft_blocks::kubo_layout::sharding::{DEFAULT_SHARDING, Place, Sharding};
 use blockraft_raft_blocks::{CidStore, HashCode, Multihash, StoreResult};
 use bytes::Bytes;
 use cid::Cid;

@@ -8,9 +8,9 @@ use std::path::{Path, PathBuf};
 
 use blockraft_blocks::{Block, Cid, Multihash};
 use blockraft_client::PinOptions;
-use blockraft_flatfs_layout::entries::{Entries, Entry};
-use blockraft_flatfs_layout::names::{SHARDING, decode_key};
-use blockraft_flatfs_layout::sharding;
+use blockraft_blocks::kubo_layout::entries::{Entries, Entry};
+use blockraft_blocks::kubo_layout::names::{SHARDING, decode_key};
+use blockraft_blocks::kubo_layout::sharding;
 use blockraft_input::shown::escaped;
 use serde_json::json;
 

@@ -10,7 +10,7 @@
 //! # Example
 //!
 //! ```
-//! use blockraft_flatfs_layout::sharding::{DEFAULT_SHARDING, Sharding};
+//! use blockraft_blocks::kubo_layout::sharding::{DEFAULT_SHARDING, Sharding};
 //!
 //! let sharding = Sharding::parse(DEFAULT_SHARDING).ok_or("unknown shard function")?;
 //! let empty_directory = "QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn".parse()?;

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use cid::Cid;
 
-use crate::names::{EXTENSION, OWNER, README, SHARDING, encode_key};
+use crate::kubo_layout::names::{EXTENSION, OWNER, README, SHARDING, encode_key};
 
 /// The function in a `SHARDING` file: which characters of a key name its directory.
 #[derive(Clone, Copy, Debug)]

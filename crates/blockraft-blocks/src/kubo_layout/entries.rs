@@ -5,8 +5,8 @@ use std::fs::{self, ReadDir};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::names::{EXTENSION, LOST_AND_FOUND};
-use crate::sharding::Sharding;
+use crate::kubo_layout::names::{EXTENSION, LOST_AND_FOUND};
+use crate::kubo_layout::sharding::Sharding;
 
 /// The entries of a directory that may hold blocks, in no particular order and in constant memory. It ends after an error.
 ///
