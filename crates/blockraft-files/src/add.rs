@@ -4,12 +4,12 @@ use std::io;
 use std::pin::pin;
 
 use blockraft_blocks::{Cid, Multihash};
-use blockraft_graph::chunker::Chunker;
-use blockraft_graph::entry::Entry;
-use blockraft_graph::file::{ChunkBatch, FileBuilder, LeafBatch};
-use blockraft_graph::metadata::Metadata;
-use blockraft_graph::profile::{NamedBlock, Profile};
-use blockraft_graph::recipe::Recipe;
+use crate::dag::chunker::Chunker;
+use crate::dag::entry::Entry;
+use crate::dag::file::{ChunkBatch, FileBuilder, LeafBatch};
+use crate::dag::metadata::Metadata;
+use crate::dag::profile::{NamedBlock, Profile};
+use crate::dag::recipe::Recipe;
 use bytes::Bytes;
 use thiserror::Error;
 use tokio::io::AsyncRead;

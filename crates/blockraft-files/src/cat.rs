@@ -5,8 +5,8 @@ use std::ops::Range;
 use std::task::Poll;
 
 use blockraft_blocks::{Block, Cid, Codec, Multihash};
-use blockraft_graph::file::{FileReader, ReadFileError};
-use blockraft_graph::step::Step;
+use crate::dag::file::{FileReader, ReadFileError};
+use crate::dag::step::Step;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::{FutureExt, Stream, StreamExt, poll, stream};

@@ -4,9 +4,9 @@ use std::io;
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, Cid};
-use blockraft_graph::car::CarEncoder;
-use blockraft_graph::links::LinksLimits;
-use blockraft_graph::walk::{Repeats, UnknownCodecs, Visit, Walk, WalkOptions};
+use crate::dag::car::CarEncoder;
+use crate::dag::links::LinksLimits;
+use crate::dag::walk::{Repeats, UnknownCodecs, Visit, Walk, WalkOptions};
 use bytes::Bytes;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};

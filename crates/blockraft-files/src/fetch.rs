@@ -1,7 +1,7 @@
 //! Fetches the blocks that a read needs, all at once.
 
 use blockraft_blocks::{Block, Cid, Multihash};
-use blockraft_graph::step::Step;
+use crate::dag::step::Step;
 use thiserror::Error;
 
 use crate::access::{AccessError, BlockAccess};

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use blockraft_blocks::{Block, Cid, Codec, Multihash};
-use blockraft_graph::links::links;
+use crate::dag::links::links;
 
 use crate::access::{AccessError, BlockAccess};
 use crate::missing::{MissingError, MissingLimits, missing};

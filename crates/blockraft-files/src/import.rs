@@ -4,7 +4,7 @@ use std::io;
 use std::pin::pin;
 
 use blockraft_blocks::{Block, Cid};
-use blockraft_graph::car::{
+use crate::dag::car::{
     CarDecoder, CarError, CarItem, CarOptions, CarSection, VerifySectionError, verify_sections,
 };
 use thiserror::Error;

@@ -7,7 +7,7 @@ use blockraft_blocks::error_kind::ErrorKind::{
 };
 use blockraft_blocks::error_kind::causes;
 use blockraft_blocks::{ReadError, WriteError, error_kinds};
-use blockraft_graph::path::ResolveError;
+use crate::dag::path::ResolveError;
 
 use crate::access::{AccessError, DamagedBlock};
 use crate::add::AddError;

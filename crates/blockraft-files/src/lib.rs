@@ -23,7 +23,7 @@
 //!
 //! use blockraft_blocks::MemoryStore;
 //! use blockraft_files::{StoreAccess, add, cat};
-//! use blockraft_graph::profile::Profile;
+//! use blockraft_files::dag::profile::Profile;
 //! use futures::TryStreamExt;
 //!
 //! # #[tokio::main(flavor = "current_thread")]
@@ -49,6 +49,7 @@
 //! 5. [`import()`] stores the first 16 roots of a CAR file after all its other blocks.
 //! 6. In a Tokio runtime, large files and directories are hashed and decoded on blocking threads.
 
+pub mod dag;
 pub mod access;
 pub mod add;
 pub mod cat;

@@ -1,9 +1,9 @@
 //! The entries of a directory as a stream.
 
 use blockraft_blocks::Cid;
-use blockraft_graph::directory::{Listing, ReadDirectoryError};
-use blockraft_graph::entry::Entry;
-use blockraft_graph::step::Step;
+use crate::dag::directory::{Listing, ReadDirectoryError};
+use crate::dag::entry::Entry;
+use crate::dag::step::Step;
 use futures::{Stream, StreamExt, stream};
 use thiserror::Error;
 
@@ -25,7 +25,7 @@ pub enum ListError {
 }
 
 /// Lists `directory`: by name if plain, by the hashes of the names if sharded. Names come from outside:
-/// [`is_safe_name`](blockraft_graph::entry::is_safe_name) tells whether a file can have a name.
+/// [`is_safe_name`](crate::dag::entry::is_safe_name) tells whether a file can have a name.
 pub fn list<'a, A: BlockAccess + 'a>(
     access: A,
     directory: Cid,

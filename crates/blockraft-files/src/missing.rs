@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use blockraft_blocks::{Cid, CidTarget, Codec, Multihash};
-use blockraft_graph::links::{LinksError, LinksLimits, links};
+use crate::dag::links::{LinksError, LinksLimits, links};
 use futures::future::try_join;
 use thiserror::Error;
 

@@ -1,10 +1,10 @@
 //! Follows a path to a root, and tells what the root is.
 
 use blockraft_blocks::{Cid, CidTarget, Codec};
-use blockraft_graph::metadata::Metadata;
-use blockraft_graph::node::{ReadNodeError, UnixFsNode};
-use blockraft_graph::path::{ContentPath, ResolveError, Resolver};
-use blockraft_graph::unixfs::UnixFsKind;
+use crate::dag::metadata::Metadata;
+use crate::dag::node::{ReadNodeError, UnixFsNode};
+use crate::dag::path::{ContentPath, ResolveError, Resolver};
+use crate::dag::unixfs::UnixFsKind;
 use bytes::Bytes;
 use thiserror::Error;
 

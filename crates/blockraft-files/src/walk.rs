@@ -5,7 +5,7 @@ use std::task::Poll;
 use std::{io, mem};
 
 use blockraft_blocks::{Block, Cid, Multihash};
-use blockraft_graph::walk::{Repeats, Visit, Walk, WalkError, WalkOptions};
+use crate::dag::walk::{Repeats, Visit, Walk, WalkError, WalkOptions};
 use futures::future::BoxFuture;
 use futures::stream::{BoxStream, FuturesUnordered};
 use futures::{FutureExt, Stream, StreamExt, poll, stream};

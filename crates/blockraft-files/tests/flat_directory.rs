@@ -4,7 +4,7 @@
 
 use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_files::{AddedFile, BlockSink, HashOnly, TreeBuilder, TreeOptions, write};
-use blockraft_graph::profile::Profile;
+use blockraft_files::dag::profile::Profile;
 use peak_alloc::PeakAlloc;
 
 #[global_allocator]

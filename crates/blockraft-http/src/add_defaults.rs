@@ -3,8 +3,8 @@
 use blockraft_blocks::HashCode;
 use blockraft_blocks::cid::CidVersion;
 use blockraft_blocks::limits::BLOCK_BYTES_MAX;
-use blockraft_graph::profile::{DirectoryMeasure, Profile};
-use blockraft_graph::recipe::{Layout, Recipe};
+use blockraft_files::dag::profile::{DirectoryMeasure, Profile};
+use blockraft_files::dag::recipe::{Layout, Recipe};
 use blockraft_input::{size, value};
 use thiserror::Error;
 

@@ -2,8 +2,8 @@
 
 use blockraft_blocks::Cid;
 use blockraft_files::{BlockAccess, Content, OpenError, decode_aside, open_with_metadata};
-use blockraft_graph::metadata::Metadata;
-use blockraft_graph::node::UnixFsNode;
+use blockraft_files::dag::metadata::Metadata;
+use blockraft_files::dag::node::UnixFsNode;
 
 use crate::read_ahead::EntryAccess;
 

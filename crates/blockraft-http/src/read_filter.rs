@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 use blockraft_blocks::{Cid, Multihash};
-use blockraft_graph::path::ContentPath;
+use blockraft_files::dag::path::ContentPath;
 use bytes::Bytes;
 use thiserror::Error;
 

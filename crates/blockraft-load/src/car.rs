@@ -4,9 +4,9 @@ use std::io::{Seek, Write};
 
 use anyhow::Result;
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
-use blockraft_graph::car::CarEncoder;
-use blockraft_graph::dag_cbor;
-use blockraft_graph::value::Value;
+use blockraft_files::dag::car::CarEncoder;
+use blockraft_files::dag::dag_cbor;
+use blockraft_files::dag::value::Value;
 use blockraft_history::material;
 
 /// The leaves of a graph.
@@ -64,7 +64,7 @@ const LINKS: usize = 1_024;
 mod tests {
     use std::io::Cursor;
 
-    use blockraft_graph::car::{CarDecoder, CarEncoder, CarOptions};
+    use blockraft_files::dag::car::{CarDecoder, CarEncoder, CarOptions};
 
     use super::{Leaves, write};
 

@@ -4,10 +4,10 @@ use std::io::Write;
 
 use anyhow::Result;
 use blockraft_blocks::{Cid, Codec};
-use blockraft_graph::car::CarEncoder;
-use blockraft_graph::directory::DirectoryBuilder;
-use blockraft_graph::entry::Entry;
-use blockraft_graph::profile::{NamedBlock, Profile};
+use blockraft_files::dag::car::CarEncoder;
+use blockraft_files::dag::directory::DirectoryBuilder;
+use blockraft_files::dag::entry::Entry;
+use blockraft_files::dag::profile::{NamedBlock, Profile};
 use blockraft_history::material;
 
 use crate::car::Leaves;
@@ -53,7 +53,7 @@ mod tests {
 
     use blockraft_blocks::MemoryStore;
     use blockraft_files::{MissingLimits, StoreAccess, import, missing};
-    use blockraft_graph::car::CarOptions;
+    use blockraft_files::dag::car::CarOptions;
 
     use super::{Leaves, write};
 

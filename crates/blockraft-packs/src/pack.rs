@@ -3,7 +3,7 @@
 use std::fmt;
 
 use blockraft_blocks::{Block, Cid, Codec, Multihash};
-use blockraft_graph::car::CarEncoder;
+use blockraft_files::dag::car::CarEncoder;
 use bytes::Bytes;
 use unsigned_varint::decode;
 

@@ -5,7 +5,7 @@ use blockraft_catalog::{
     Command, GraphCommand, Label, Links, Names, NewPin, Notes, PinMode, PinModes, PinNames, PinRoot, PinSelection,
     Vertex,
 };
-use blockraft_graph::dag_pb::{PbLink, PbNode};
+use blockraft_files::dag::dag_pb::{PbLink, PbNode};
 use blockraft_types::LogIndex;
 
 use crate::chance::Chance;

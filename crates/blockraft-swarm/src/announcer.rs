@@ -13,9 +13,9 @@ use std::sync::Arc;
 
 use blockraft_blocks::{Cid, Codec, Multihash};
 use blockraft_catalog::Vertex;
-use blockraft_graph::links::{LinksLimits, links, stored};
-use blockraft_graph::node::UnixFsNode;
-use blockraft_graph::unixfs::UnixFsKind;
+use blockraft_files::dag::links::{LinksLimits, links, stored};
+use blockraft_files::dag::node::UnixFsNode;
+use blockraft_files::dag::unixfs::UnixFsKind;
 use blockraft_node::{Consistency, ReadError};
 use libp2p::Multiaddr;
 use parking_lot::Mutex;

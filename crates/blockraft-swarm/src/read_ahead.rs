@@ -15,8 +15,8 @@ use std::hash::RandomState;
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, Cid};
-use blockraft_graph::car::{CarDecoder, CarItem, CarOptions, CarSection};
-use blockraft_graph::links::{LinksLimits, links, stored};
+use blockraft_files::dag::car::{CarDecoder, CarItem, CarOptions, CarSection};
+use blockraft_files::dag::links::{LinksLimits, links, stored};
 use bytes::Bytes;
 use futures::{Stream, StreamExt};
 use parking_lot::Mutex;

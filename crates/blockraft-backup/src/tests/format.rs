@@ -2,7 +2,7 @@
 
 use blockraft_blocks::{HashCode, Multihash};
 use blockraft_files::{HashOnly, import};
-use blockraft_graph::car::CarOptions;
+use blockraft_files::dag::car::CarOptions;
 use blockraft_objects::{MemoryObjects, ObjectStore};
 use blockraft_packs::manifest;
 

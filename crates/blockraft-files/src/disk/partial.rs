@@ -7,10 +7,10 @@ use std::sync::Arc;
 
 use blockraft_blocks::limits::BLOCK_BYTES_MAX;
 use blockraft_blocks::{Cid, Codec};
-use blockraft_graph::dag_pb::PbNode;
-use blockraft_graph::file::{DEPTH_MAX, LINKS_MAX};
-use blockraft_graph::node::UnixFsNode;
-use blockraft_graph::unixfs::{UnixFs, UnixFsKind};
+use crate::dag::dag_pb::PbNode;
+use crate::dag::file::{DEPTH_MAX, LINKS_MAX};
+use crate::dag::node::UnixFsNode;
+use crate::dag::unixfs::{UnixFs, UnixFsKind};
 use futures::StreamExt;
 
 use crate::access::BlockAccess;

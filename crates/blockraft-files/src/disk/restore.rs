@@ -14,8 +14,8 @@ use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsE
 use std::path::{Path, PathBuf};
 
 use blockraft_blocks::{Cid, Codec};
-use blockraft_graph::entry::{Entry, UnsafeName, is_safe_name};
-use blockraft_graph::metadata::Metadata;
+use crate::dag::entry::{Entry, UnsafeName, is_safe_name};
+use crate::dag::metadata::Metadata;
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};

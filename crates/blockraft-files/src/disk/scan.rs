@@ -6,8 +6,8 @@ use std::os::unix::fs::{FileTypeExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use blockraft_graph::metadata::Metadata;
-use blockraft_graph::unixfs::UnixFsTime;
+use crate::dag::metadata::Metadata;
+use crate::dag::unixfs::UnixFsTime;
 use bytes::Bytes;
 use thiserror::Error;
 

@@ -3,8 +3,8 @@
 use std::{fmt, io};
 
 use blockraft_blocks::{Cid, Codec};
-use blockraft_graph::entry::Entry;
-use blockraft_graph::unixfs::{UnixFs, UnixFsKind};
+use crate::dag::entry::Entry;
+use crate::dag::unixfs::{UnixFs, UnixFsKind};
 use bytes::Bytes;
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 use tokio::io::AsyncRead;

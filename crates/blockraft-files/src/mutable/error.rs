@@ -2,9 +2,9 @@
 
 use std::io;
 
-use blockraft_graph::directory::{EditDirectoryError, ReadDirectoryError};
-use blockraft_graph::file::ReadFileError;
-use blockraft_graph::node::ReadNodeError;
+use crate::dag::directory::{EditDirectoryError, ReadDirectoryError};
+use crate::dag::file::ReadFileError;
+use crate::dag::node::ReadNodeError;
 use thiserror::Error;
 
 use crate::access::AccessError;

@@ -7,10 +7,10 @@ use std::collections::BTreeMap;
 use std::io;
 
 use blockraft_blocks::{Cid, Codec};
-use blockraft_graph::dag_pb::PbLink;
-use blockraft_graph::file::{DEPTH_MAX, ReadFileError};
-use blockraft_graph::node::UnixFsNode;
-use blockraft_graph::unixfs::UnixFsKind;
+use crate::dag::dag_pb::PbLink;
+use crate::dag::file::{DEPTH_MAX, ReadFileError};
+use crate::dag::node::UnixFsNode;
+use crate::dag::unixfs::UnixFsKind;
 use bytes::{Bytes, BytesMut};
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;

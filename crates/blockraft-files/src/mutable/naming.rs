@@ -2,8 +2,8 @@
 
 use blockraft_blocks::cid::CidVersion;
 use blockraft_blocks::{Block, Cid, Codec, HashCode, Multihash};
-use blockraft_graph::profile::{NamedBlock, Profile};
-use blockraft_graph::recipe::Recipe;
+use crate::dag::profile::{NamedBlock, Profile};
+use crate::dag::recipe::Recipe;
 use bytes::Bytes;
 
 /// How new blocks get their CIDs. New entries inherit the naming of their folder.

@@ -4,8 +4,8 @@ use std::collections::HashMap;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Cid, Multihash, PutOutcome};
-use blockraft_graph::dag_pb::PbNode;
-use blockraft_graph::profile::NamedBlock;
+use crate::dag::dag_pb::PbNode;
+use crate::dag::profile::NamedBlock;
 use parking_lot::Mutex;
 
 use crate::access::{AccessError, BlockAccess};

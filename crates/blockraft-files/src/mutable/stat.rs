@@ -1,11 +1,11 @@
 //! What the root block of an entry tells.
 
 use blockraft_blocks::{Cid, CidTarget, Codec};
-use blockraft_graph::dag_pb::PbNode;
-use blockraft_graph::metadata::Metadata;
-use blockraft_graph::node::UnixFsNode;
-use blockraft_graph::profile::NamedBlock;
-use blockraft_graph::unixfs::{UnixFs, UnixFsKind};
+use crate::dag::dag_pb::PbNode;
+use crate::dag::metadata::Metadata;
+use crate::dag::node::UnixFsNode;
+use crate::dag::profile::NamedBlock;
+use crate::dag::unixfs::{UnixFs, UnixFsKind};
 use bytes::Bytes;
 
 use crate::access::BlockAccess;

@@ -1,10 +1,10 @@
 //! A root with its new blocks: finds the entry at a path, and replaces that entry up to the root.
 
 use blockraft_blocks::{Cid, Codec};
-use blockraft_graph::directory::{DirectoryEdit, Lookup, ReadDirectoryError};
-use blockraft_graph::entry::Entry;
-use blockraft_graph::node::UnixFsNode;
-use blockraft_graph::unixfs::{UnixFs, UnixFsKind};
+use crate::dag::directory::{DirectoryEdit, Lookup, ReadDirectoryError};
+use crate::dag::entry::Entry;
+use crate::dag::node::UnixFsNode;
+use crate::dag::unixfs::{UnixFs, UnixFsKind};
 use bytes::Bytes;
 
 use crate::access::BlockAccess;

@@ -3,7 +3,7 @@ use std::sync::Mutex;
 use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
 
-use blockraft_graph::profile::Profile;
+use crate::dag::profile::Profile;
 use futures::TryStreamExt;
 use proptest::prelude::*;
 use tokio::io::{AsyncRead, ReadBuf};

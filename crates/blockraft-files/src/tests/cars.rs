@@ -3,8 +3,8 @@ use std::sync::Mutex;
 use std::sync::atomic::Ordering;
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
-use blockraft_graph::car::{CarEncoder, CarOptions};
-use blockraft_graph::links::{LinksLimits, links};
+use crate::dag::car::{CarEncoder, CarOptions};
+use crate::dag::links::{LinksLimits, links};
 use proptest::prelude::*;
 
 use crate::access::BlockAccess;

@@ -3,7 +3,7 @@
 use std::fs;
 use std::os::unix::fs::symlink;
 
-use blockraft_graph::profile::Profile;
+use crate::dag::profile::Profile;
 use futures::{FutureExt, poll};
 use tokio::task::yield_now;
 

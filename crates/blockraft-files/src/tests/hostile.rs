@@ -1,6 +1,6 @@
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
-use blockraft_graph::dag_pb::{PbLink, PbNode};
-use blockraft_graph::unixfs::{UnixFs, UnixFsKind};
+use crate::dag::dag_pb::{PbLink, PbNode};
+use crate::dag::unixfs::{UnixFs, UnixFsKind};
 use futures::TryStreamExt;
 use proptest::prelude::*;
 

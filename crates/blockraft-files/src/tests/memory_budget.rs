@@ -1,8 +1,8 @@
 use std::time::Duration;
 
 use blockraft_blocks::{Block, Codec, HashCode};
-use blockraft_graph::car::{CarEncoder, CarOptions};
-use blockraft_graph::profile::Profile;
+use crate::dag::car::{CarEncoder, CarOptions};
+use crate::dag::profile::Profile;
 use futures::future::join_all;
 use futures::{StreamExt, TryStreamExt, poll};
 use tokio::time::{Instant, advance};

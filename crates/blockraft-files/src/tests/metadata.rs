@@ -4,9 +4,9 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 use std::path::Path;
 
-use blockraft_graph::metadata::Metadata;
-use blockraft_graph::profile::Profile;
-use blockraft_graph::unixfs::UnixFsTime;
+use crate::dag::metadata::Metadata;
+use crate::dag::profile::Profile;
+use crate::dag::unixfs::UnixFsTime;
 use rustix::fs::{AtFlags, CWD, Timespec, Timestamps, utimensat};
 
 use crate::disk::{Existing, RestoreError, add_path, restore};

@@ -1,8 +1,8 @@
 //! Writes into the files of mutable folders. `cargo xtask clients` compares the other rules with Kubo.
 
-use blockraft_graph::metadata::Metadata;
-use blockraft_graph::profile::Profile;
-use blockraft_graph::recipe::{Layout, Recipe};
+use crate::dag::metadata::Metadata;
+use crate::dag::profile::Profile;
+use crate::dag::recipe::{Layout, Recipe};
 use futures::TryStreamExt;
 use proptest::prelude::*;
 

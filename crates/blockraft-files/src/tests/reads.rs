@@ -1,5 +1,5 @@
-use blockraft_graph::directory::{DirectoryBuilder, symlink};
-use blockraft_graph::path::ContentPath;
+use crate::dag::directory::{DirectoryBuilder, symlink};
+use crate::dag::path::ContentPath;
 use futures::{StreamExt, TryStreamExt};
 
 use crate::cat::cat;
@@ -29,7 +29,7 @@ fn directories_are_listed_and_paths_are_followed_plain_and_sharded() {
     run(async {
         let store = Counted::new();
         for files in [3, 2_000] {
-            let profile = blockraft_graph::profile::Profile { directory_bytes_max: 10_000, ..SMALL };
+            let profile = crate::dag::profile::Profile { directory_bytes_max: 10_000, ..SMALL };
             let mut directory = DirectoryBuilder::new(profile);
             for number in 0..files {
                 let file = store.add(format!("{number}").as_bytes(), SMALL).await;

@@ -6,7 +6,7 @@ use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 
 use blockraft_blocks::{Cid, HashCode, Multihash};
-use blockraft_graph::profile::{Leaves, Profile};
+use crate::dag::profile::{Leaves, Profile};
 use futures::FutureExt;
 use tempfile::TempDir;
 

@@ -3,7 +3,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, MemoryStore, Multihash, PutOutcome};
-use blockraft_graph::profile::Profile;
+use crate::dag::profile::Profile;
 
 use crate::access::{AccessError, BlockAccess, StoreAccess};
 use crate::add::{AddedFile, add};

@@ -5,9 +5,9 @@ use std::pin::pin;
 use std::sync::mpsc;
 
 use blockraft_blocks::{Block, Codec, HashCode};
-use blockraft_graph::car::{CarEncoder, CarOptions};
-use blockraft_graph::file::FileBuilder;
-use blockraft_graph::profile::Profile;
+use crate::dag::car::{CarEncoder, CarOptions};
+use crate::dag::file::FileBuilder;
+use crate::dag::profile::Profile;
 use futures::poll;
 use tokio::runtime::Builder;
 use tokio::sync::Semaphore;

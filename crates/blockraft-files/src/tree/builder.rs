@@ -2,8 +2,8 @@
 
 use std::mem;
 
-use blockraft_graph::directory::{BuiltNode, symlink_with};
-use blockraft_graph::metadata::Metadata;
+use crate::dag::directory::{BuiltNode, symlink_with};
+use crate::dag::metadata::Metadata;
 use bytes::Bytes;
 use tokio::runtime::Handle;
 use tokio::task::yield_now;

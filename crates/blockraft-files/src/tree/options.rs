@@ -1,8 +1,8 @@
 //! The choices that shape a tree.
 
-use blockraft_graph::metadata::Metadata;
-use blockraft_graph::profile::Profile;
-use blockraft_graph::recipe::Recipe;
+use crate::dag::metadata::Metadata;
+use crate::dag::profile::Profile;
+use crate::dag::recipe::Recipe;
 
 /// How paths become a tree. The default gives the CIDs of `ipfs add -r --cid-version=1`.
 #[derive(Clone, Copy, Debug, Default)]

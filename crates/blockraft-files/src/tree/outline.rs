@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::{mem, vec};
 
-use blockraft_graph::directory::{BuildDirectoryError, DirectoryBuilder};
-use blockraft_graph::entry::{Entry, UnsafeName, is_safe_name};
-use blockraft_graph::metadata::Metadata;
-use blockraft_graph::profile::NamedBlock;
+use crate::dag::directory::{BuildDirectoryError, DirectoryBuilder};
+use crate::dag::entry::{Entry, UnsafeName, is_safe_name};
+use crate::dag::metadata::Metadata;
+use crate::dag::profile::NamedBlock;
 use bytes::Bytes;
 use thiserror::Error;
 

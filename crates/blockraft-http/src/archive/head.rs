@@ -3,7 +3,7 @@
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use blockraft_files::Content;
-use blockraft_graph::unixfs::UnixFsTime;
+use blockraft_files::dag::unixfs::UnixFsTime;
 use bytes::Bytes;
 use tar::{EntryType, Header};
 

@@ -1,7 +1,7 @@
 //! The start of a path in a denylist, independent of its spelling.
 
 use blockraft_blocks::{Cid, CidTarget, Codec, HashCode, Multihash};
-use blockraft_graph::dag_jose;
+use blockraft_files::dag::dag_jose;
 use multibase::Base;
 use unsigned_varint::encode;
 

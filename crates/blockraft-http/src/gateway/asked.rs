@@ -3,7 +3,7 @@
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, Method, StatusCode, header};
 use blockraft_blocks::Cid;
-use blockraft_graph::path::{ContentPath, ParsePathError};
+use blockraft_files::dag::path::{ContentPath, ParsePathError};
 use bytes::Bytes;
 
 use crate::gateway::form::{ChosenForm, is_format};

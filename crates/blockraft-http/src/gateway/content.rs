@@ -5,8 +5,8 @@ use axum::http::{StatusCode, header};
 use axum::response::Response;
 use blockraft_blocks::{Cid, Codec};
 use blockraft_files::{Content, cat};
-use blockraft_graph::directory::DirectoryNode;
-use blockraft_graph::path::ContentPath;
+use blockraft_files::dag::directory::DirectoryNode;
+use blockraft_files::dag::path::ContentPath;
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 

@@ -4,7 +4,7 @@ use axum::http::{StatusCode, header};
 use axum::response::Response;
 use blockraft_blocks::Cid;
 use blockraft_files::{BlockAccess, Content, cat, open};
-use blockraft_graph::path::ContentPath;
+use blockraft_files::dag::path::ContentPath;
 use bytes::Bytes;
 use futures::TryStreamExt;
 

@@ -6,7 +6,7 @@ use axum::body::Body;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use axum::response::Response;
 use blockraft_blocks::Cid;
-use blockraft_graph::unixfs::UnixFsTime;
+use blockraft_files::dag::unixfs::UnixFsTime;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use crate::gateway::asked::Asked;

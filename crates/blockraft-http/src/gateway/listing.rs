@@ -3,7 +3,7 @@
 use axum::http::StatusCode;
 use axum::response::Response;
 use blockraft_files::list;
-use blockraft_graph::entry::Entry;
+use blockraft_files::dag::entry::Entry;
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 

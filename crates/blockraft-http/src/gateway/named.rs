@@ -7,7 +7,7 @@ use axum::http::request::Parts;
 use axum::http::uri::Authority;
 use axum::http::{StatusCode, Uri, header};
 use axum::response::Response;
-use blockraft_graph::path::ContentPath;
+use blockraft_files::dag::path::ContentPath;
 use blockraft_node::Node;
 use blockraft_node::swarm::{Swarm, SwarmError, SwarmErrorKind};
 

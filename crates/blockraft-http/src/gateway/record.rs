@@ -8,7 +8,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use blockraft_blocks::{Cid, Codec, HashCode, Multihash};
-use blockraft_graph::path::ContentPath;
+use blockraft_files::dag::path::ContentPath;
 
 use crate::gateway::conditions::is_known;
 use crate::gateway::headers::disposition;

@@ -6,7 +6,7 @@
 //! `ipfs-404.html` has no special meaning.
 
 use axum::http::StatusCode;
-use blockraft_graph::path::ContentPath;
+use blockraft_files::dag::path::ContentPath;
 use bytes::Bytes;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, percent_encode};
 use thiserror::Error;

@@ -6,7 +6,7 @@ use std::time::Instant;
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Request, StatusCode, header};
 use blockraft_blocks::Cid;
-use blockraft_graph::unixfs::UnixFsTime;
+use blockraft_files::dag::unixfs::UnixFsTime;
 use blockraft_test_inputs::check_parser;
 use bytes::Bytes;
 use tokio::sync::watch;

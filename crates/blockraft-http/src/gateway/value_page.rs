@@ -5,8 +5,8 @@ use axum::http::{StatusCode, header};
 use axum::response::Response;
 use blockraft_blocks::Codec;
 use blockraft_files::{BlockAccess, decode_aside};
-use blockraft_graph::codec;
-use blockraft_graph::value::Value;
+use blockraft_files::dag::codec;
+use blockraft_files::dag::value::Value;
 
 use crate::gateway::asked::Asked;
 use crate::gateway::block::read;

@@ -10,7 +10,7 @@ use blockraft_files::{
     AccessError, AddedEntry, BlockAccess, BlockSink, HashOnly, MemoryBudget, TreeBuilder, TreeError, TreeOptions,
     add_file_with, write,
 };
-use blockraft_graph::directory::symlink_with;
+use blockraft_files::dag::directory::symlink_with;
 use blockraft_node::swarm::{SHARED_PREFIX, Sharing};
 use blockraft_node::{Node, PinExtent, PinOptions, UploadKind};
 use bytes::Bytes;

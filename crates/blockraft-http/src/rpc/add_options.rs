@@ -3,10 +3,10 @@
 use blockraft_blocks::HashCode;
 use blockraft_blocks::cid::CidVersion;
 use blockraft_files::TreeOptions;
-use blockraft_graph::metadata::Metadata;
-use blockraft_graph::profile::Leaves;
-use blockraft_graph::recipe::{Layout, Recipe, RecipeError};
-use blockraft_graph::unixfs::UnixFsTime;
+use blockraft_files::dag::metadata::Metadata;
+use blockraft_files::dag::profile::Leaves;
+use blockraft_files::dag::recipe::{Layout, Recipe, RecipeError};
+use blockraft_files::dag::unixfs::UnixFsTime;
 
 use crate::add_defaults::AddDefaults;
 use crate::rpc::failure::Failure;

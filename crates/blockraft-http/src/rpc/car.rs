@@ -5,7 +5,7 @@ use std::mem;
 
 use axum::response::Response;
 use blockraft_files::{export_pieces, import as read_car};
-use blockraft_graph::car::CarOptions;
+use blockraft_files::dag::car::CarOptions;
 use blockraft_node::{BucketPhase, PinExtent, UploadKind};
 use futures::StreamExt;
 use serde_json::{Value, json};

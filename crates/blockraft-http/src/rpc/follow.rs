@@ -2,11 +2,11 @@
 
 use blockraft_blocks::{Cid, Codec};
 use blockraft_files::{ResolvePathError, decode_aside, resolve};
-use blockraft_graph::codec;
-use blockraft_graph::dag_pb::PbNode;
-use blockraft_graph::node::UnixFsNode;
-use blockraft_graph::path::{ContentPath, ParsePathError, ResolveError};
-use blockraft_graph::value::Value;
+use blockraft_files::dag::codec;
+use blockraft_files::dag::dag_pb::PbNode;
+use blockraft_files::dag::node::UnixFsNode;
+use blockraft_files::dag::path::{ContentPath, ParsePathError, ResolveError};
+use blockraft_files::dag::value::Value;
 use blockraft_node::swarm::Swarm;
 use bytes::Bytes;
 

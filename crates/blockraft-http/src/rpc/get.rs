@@ -7,7 +7,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use axum::response::Response;
 use blockraft_blocks::Cid;
 use blockraft_files::{AccessError, Content};
-use blockraft_graph::path::ContentPath;
+use blockraft_files::dag::path::ContentPath;
 use bytes::Bytes;
 use flate2::Compression;
 use flate2::write::GzEncoder;

@@ -2,8 +2,8 @@
 
 use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::http::{HeaderMap, HeaderValue};
-use blockraft_graph::metadata::Metadata;
-use blockraft_graph::unixfs::UnixFsTime;
+use blockraft_files::dag::metadata::Metadata;
+use blockraft_files::dag::unixfs::UnixFsTime;
 use bytes::Bytes;
 use percent_encoding::percent_decode;
 

@@ -7,8 +7,8 @@ mod values;
 mod versions;
 
 use blockraft_blocks::Codec;
-use blockraft_graph::directory::symlink;
-use blockraft_graph::entry::Entry;
+use blockraft_files::dag::directory::symlink;
+use blockraft_files::dag::entry::Entry;
 use bytes::Bytes;
 
 use crate::tests::client::Ending;

@@ -1,7 +1,7 @@
 //! Every line of a denylist takes effect, or is refused.
 
 use blockraft_blocks::{Cid, Codec, HashCode, Multihash};
-use blockraft_graph::profile::Profile;
+use blockraft_files::dag::profile::Profile;
 use blockraft_node::swarm::Resolved;
 use multibase::Base;
 

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
 use blockraft_files::MemoryBudget;
-use blockraft_graph::directory::{DirectoryBuilder, DirectoryIndex, DirectoryNode};
-use blockraft_graph::entry::Entry;
-use blockraft_graph::profile::Profile;
+use blockraft_files::dag::directory::{DirectoryBuilder, DirectoryIndex, DirectoryNode};
+use blockraft_files::dag::entry::Entry;
+use blockraft_files::dag::profile::Profile;
 use blockraft_node::{PinExtent, PinOptions, UnpinExtents, UnpinOptions};
 
 use crate::HttpConfig;

@@ -106,7 +106,7 @@ async fn a_long_folder_is_listed_from_an_offset() {
     let site = Site::new().await;
     let file = site.add(b"one").await;
     let names = ["a", "b", "c"];
-    let entry = |name: &&str| blockraft_graph::entry::Entry {
+    let entry = |name: &&str| blockraft_files::dag::entry::Entry {
         name: name.to_string().into(),
         cid: file.cid.clone(),
         total_size: file.total_size,

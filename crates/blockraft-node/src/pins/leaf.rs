@@ -2,7 +2,7 @@
 
 use blockraft_blocks::{Block, Cid};
 use blockraft_catalog::{GraphOutcome, PinRoot, RequestCommand};
-use blockraft_graph::links::{LinksLimits, links};
+use blockraft_files::dag::links::{LinksLimits, links};
 use blockraft_member::write_error::WriteError;
 use blockraft_wire::client::PinOptions;
 

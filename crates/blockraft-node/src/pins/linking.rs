@@ -2,7 +2,7 @@
 
 use blockraft_blocks::stand_in::StandIn;
 use blockraft_catalog::{Links, Vertex};
-use blockraft_graph::links::{LinksLimits, links, stored};
+use blockraft_files::dag::links::{LinksLimits, links, stored};
 
 use crate::pins::graph::PinError;
 

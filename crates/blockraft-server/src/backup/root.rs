@@ -13,7 +13,7 @@ use blockraft_client::{Client, ClusterTime, GraphError, PinExtent, PinOptions, P
 use blockraft_files::{
     BlockRecord, ExportError, ImportError, Keeping, Progress, Written, export, export_large, import,
 };
-use blockraft_graph::car::CarOptions;
+use blockraft_files::dag::car::CarOptions;
 use blockraft_node::ORDER_NOTE;
 use blockraft_node::swarm::SHARED_PREFIX;
 use futures::TryStreamExt;

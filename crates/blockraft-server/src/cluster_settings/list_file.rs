@@ -7,8 +7,8 @@
 //! denylist, and is written before the blocks, so they are never served or announced.
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode, Multihash};
-use blockraft_graph::dag_cbor;
-use blockraft_graph::value::Value;
+use blockraft_files::dag::dag_cbor;
+use blockraft_files::dag::value::Value;
 
 /// The blocks of one file.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -3,8 +3,8 @@
 use core::time::Duration;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use blockraft_graph::dag_cbor;
-use blockraft_graph::value::{Map, Value};
+use blockraft_files::dag::dag_cbor;
+use blockraft_files::dag::value::{Map, Value};
 use blockraft_input::date;
 use libp2p::PeerId;
 use libp2p::identity::{Keypair, PublicKey};

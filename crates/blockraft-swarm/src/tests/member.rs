@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode, MemoryStore};
 use blockraft_catalog::{MemoryTable, PinId};
-use blockraft_graph::dag_cbor;
-use blockraft_graph::value::Value;
+use blockraft_files::dag::dag_cbor;
+use blockraft_files::dag::value::Value;
 use blockraft_log::MemoryDisk;
 use blockraft_node::swarm::{FetchError, FetchRequest, Sharing, Swarm, SwarmConfig, SwarmOpener};
 use blockraft_node::{Consistency, Identity, Node, NodeConfig, Parts, PinOptions};

@@ -5,9 +5,9 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
-use blockraft_graph::car::CarEncoder;
-use blockraft_graph::dag_cbor;
-use blockraft_graph::value::Value;
+use blockraft_files::dag::car::CarEncoder;
+use blockraft_files::dag::dag_cbor;
+use blockraft_files::dag::value::Value;
 use bytes::Bytes;
 use futures::future::join_all;
 use futures::{StreamExt, stream};

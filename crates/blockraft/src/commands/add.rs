@@ -12,7 +12,7 @@ use blockraft_files::{
     AddedEntry, AddedTree, BlockAccess, BlockSink, EntryKind, HashOnly, TreeBuilder, TreeError, TreeOptions,
     add_file_with, write,
 };
-use blockraft_graph::metadata::Metadata;
+use blockraft_files::dag::metadata::Metadata;
 use blockraft_input::shown::escaped;
 use bytes::Bytes;
 use clap::Args;

@@ -15,7 +15,7 @@ use blockraft_client::{
     UnpinOptions,
 };
 use blockraft_files::{Keeping, resolve};
-use blockraft_graph::path::ContentPath;
+use blockraft_files::dag::path::ContentPath;
 use blockraft_input::shown::escaped;
 use blockraft_wire::client::PinSearch;
 use blockraft_wire::client::swarm::ORIGINS_MAX;

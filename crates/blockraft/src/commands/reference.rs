@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use blockraft_blocks::Cid;
 use blockraft_catalog::{Label, Reserved, Target};
 use blockraft_client::{Client, Consistency, GraphError, Import, Reference, ReferenceChange, Setting};
-use blockraft_graph::path::ContentPath;
+use blockraft_files::dag::path::ContentPath;
 use blockraft_http::{is_symbolic_link, redirects_warnings};
 use blockraft_input::shell::ShellCommand;
 use blockraft_input::shown::escaped;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use blockraft_blocks::{Cid, CidTarget, Codec, Multihash};
 use blockraft_client::{Consistency, PinExtent};
-use blockraft_graph::links::{LinksLimits, links};
+use blockraft_files::dag::links::{LinksLimits, links};
 use futures::{StreamExt, stream};
 use tokio::sync::watch;
 

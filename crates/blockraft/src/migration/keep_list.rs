@@ -5,7 +5,7 @@
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode, Multihash};
 use blockraft_client::{Client, OnUnknown};
-use blockraft_graph::dag_pb::{PbLink, PbNode};
+use blockraft_files::dag::dag_pb::{PbLink, PbNode};
 
 use crate::exit::Failure;
 use crate::file_failure::file_failure;
@@ -69,7 +69,7 @@ const LINKS_PER_BLOCK: usize = 256;
 #[cfg(test)]
 mod tests {
     use blockraft_blocks::{Codec, HashCode, Multihash};
-    use blockraft_graph::dag_pb::PbNode;
+    use blockraft_files::dag::dag_pb::PbNode;
 
     use super::{KeepList, LINKS_PER_BLOCK};
 

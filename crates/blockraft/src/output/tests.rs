@@ -1,6 +1,6 @@
 //! Tests of text and values on a terminal.
 
-use blockraft_graph::dag_json::decode;
+use blockraft_files::dag::dag_json::decode;
 
 use super::{visible, visible_json};
 

@@ -4,7 +4,7 @@ use std::fs;
 use std::slice::from_ref;
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
-use blockraft_graph::car::CarEncoder;
+use blockraft_files::dag::car::CarEncoder;
 
 use crate::harness::LoneNode;
 

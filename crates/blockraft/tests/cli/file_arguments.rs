@@ -6,8 +6,8 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
-use blockraft_graph::dag_pb::{PbLink, PbNode};
-use blockraft_graph::unixfs::{UnixFs, UnixFsKind};
+use blockraft_files::dag::dag_pb::{PbLink, PbNode};
+use blockraft_files::dag::unixfs::{UnixFs, UnixFsKind};
 
 use crate::harness::{LoneNode, program, run_in, shell};
 

@@ -4,10 +4,10 @@ use std::fs;
 use std::os::unix::fs::symlink;
 
 use blockraft_blocks::{Block, Cid, HashCode};
-use blockraft_graph::directory::DirectoryBuilder;
-use blockraft_graph::entry::Entry;
-use blockraft_graph::metadata::Metadata;
-use blockraft_graph::recipe::Recipe;
+use blockraft_files::dag::directory::DirectoryBuilder;
+use blockraft_files::dag::entry::Entry;
+use blockraft_files::dag::metadata::Metadata;
+use blockraft_files::dag::recipe::Recipe;
 use multibase::Base;
 use serde_json::json;
 

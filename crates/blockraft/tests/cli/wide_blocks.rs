@@ -3,7 +3,7 @@
 use std::fs;
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
-use blockraft_graph::car::CarEncoder;
+use blockraft_files::dag::car::CarEncoder;
 use serde_json::json;
 
 use crate::cars::list_of;

@@ -4,7 +4,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use blockraft_blocks::{Cid, HashCode};
 use blockraft_files::mutable::{FolderPath, Naming};
-use blockraft_graph::unixfs::UnixFsTime;
+use blockraft_files::dag::unixfs::UnixFsTime;
 
 use crate::rpc::call::Call;
 use crate::rpc::failure::Failure;

@@ -4,7 +4,7 @@ use axum::response::Response;
 use blockraft_blocks::Cid;
 use blockraft_files::FetchError;
 use blockraft_files::mutable::{Change, FolderError, FolderPath, Source, Stat, WriteOptions};
-use blockraft_graph::unixfs::UnixFsTime;
+use blockraft_files::dag::unixfs::UnixFsTime;
 use blockraft_node::{ErrorKind, FoldersError, ReadError};
 use serde_json::json;
 use tokio::io::AsyncReadExt;

@@ -1,6 +1,6 @@
 //! Values, links and CAR files.
 
-use blockraft_graph::dag_pb::{PbLink, PbNode};
+use blockraft_files::dag::dag_pb::{PbLink, PbNode};
 use serde_json::{Value, json};
 
 use crate::rpc::tests::client::{Served, serve};

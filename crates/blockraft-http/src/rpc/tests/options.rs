@@ -1,8 +1,8 @@
 //! No option and no argument is dropped without a line in the table.
 
 use blockraft_blocks::{Block, Codec, HashCode};
-use blockraft_graph::dag_pb::{PbLink, PbNode};
-use blockraft_graph::unixfs::{UnixFs, UnixFsKind, UnixFsTime};
+use blockraft_files::dag::dag_pb::{PbLink, PbNode};
+use blockraft_files::dag::unixfs::{UnixFs, UnixFsKind, UnixFsTime};
 
 use crate::rpc::options::{COMMANDS, Treatment};
 use crate::rpc::query::Query;

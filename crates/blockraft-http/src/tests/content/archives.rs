@@ -4,7 +4,7 @@ use std::io::read_to_string;
 use std::time::UNIX_EPOCH;
 
 use blockraft_blocks::{Cid, Codec};
-use blockraft_graph::unixfs::{UnixFs, UnixFsKind};
+use blockraft_files::dag::unixfs::{UnixFs, UnixFsKind};
 use flate2::read::GzDecoder;
 
 use crate::HttpConfig;

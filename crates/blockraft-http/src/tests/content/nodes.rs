@@ -1,8 +1,8 @@
 //! UnixFS nodes made by hand: with modes, times and any names.
 
 use blockraft_blocks::{Cid, Codec};
-use blockraft_graph::dag_pb::{PbLink, PbNode};
-use blockraft_graph::unixfs::{UnixFs, UnixFsKind, UnixFsTime};
+use blockraft_files::dag::dag_pb::{PbLink, PbNode};
+use blockraft_files::dag::unixfs::{UnixFs, UnixFsKind, UnixFsTime};
 
 use crate::tests::site::Site;
 

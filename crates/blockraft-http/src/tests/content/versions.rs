@@ -1,6 +1,6 @@
 //! Stored times, and conditions of requests.
 
-use blockraft_graph::unixfs::UnixFs;
+use blockraft_files::dag::unixfs::UnixFs;
 
 use crate::tests::content::nodes::{DIRECTORY, add, at, file};
 use crate::tests::site::Site;

@@ -7,8 +7,8 @@ use blockraft_catalog::{
     Command, GraphCommand, GraphOutcome, Label, Lack, Links, ListedPin, Missing, NewPin, Notes, Outcome, PinId,
     PinMode, PinPhase, PinRoot, ReferenceChange, Target, Vertex,
 };
-use blockraft_graph::file::FileBuilder;
-use blockraft_graph::profile::{Leaves, Profile};
+use blockraft_files::dag::file::FileBuilder;
+use blockraft_files::dag::profile::{Leaves, Profile};
 use blockraft_member::consistency::Consistency;
 use blockraft_wire::client::graph::PinExtent;
 use blockraft_wire::client::{PinOptions, PinOutcome, UnpinOptions};

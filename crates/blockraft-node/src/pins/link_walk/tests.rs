@@ -2,9 +2,9 @@
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
 use blockraft_catalog::{Lack, Missing, Vertex};
-use blockraft_graph::dag_pb::{PbLink, PbNode};
-use blockraft_graph::file::FileBuilder;
-use blockraft_graph::profile::{Leaves, Profile};
+use blockraft_files::dag::dag_pb::{PbLink, PbNode};
+use blockraft_files::dag::file::FileBuilder;
+use blockraft_files::dag::profile::{Leaves, Profile};
 use blockraft_wire::client::PinOptions;
 use tokio::time::Instant;
 

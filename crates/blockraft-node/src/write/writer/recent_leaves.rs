@@ -8,7 +8,7 @@ use std::{fmt, mem};
 
 use blockraft_blocks::{Block, Codec, Multihash};
 use blockraft_catalog::Vertex;
-use blockraft_graph::dag_pb::PbNode;
+use blockraft_files::dag::dag_pb::PbNode;
 use parking_lot::Mutex;
 
 /// The last [`GENERATION_MAX`] leaves at least, and twice as many at most.

@@ -4,10 +4,10 @@ use blockraft_blocks::HashCode;
 use blockraft_blocks::cid::CidVersion;
 use blockraft_blocks::limits::BLOCK_BYTES_MAX;
 use blockraft_files::TreeOptions;
-use blockraft_graph::metadata::Metadata;
-use blockraft_graph::profile::{Leaves, Profile};
-use blockraft_graph::recipe::{Layout, Recipe, RecipeError};
-use blockraft_graph::unixfs::UnixFsTime;
+use blockraft_files::dag::metadata::Metadata;
+use blockraft_files::dag::profile::{Leaves, Profile};
+use blockraft_files::dag::recipe::{Layout, Recipe, RecipeError};
+use blockraft_files::dag::unixfs::UnixFsTime;
 use blockraft_input::{date, size, value};
 use clap::{Args, ValueEnum, value_parser};
 

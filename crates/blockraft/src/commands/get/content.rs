@@ -7,8 +7,8 @@ use blockraft_blocks::{Cid, Codec};
 use blockraft_client::ClientAccess;
 use blockraft_files::disk::{Existing, RestoreError, Restored, restore, resume_with};
 use blockraft_files::{BlockAccess, Content, cat, open, resolve};
-use blockraft_graph::node::UnixFsNode;
-use blockraft_graph::path::ContentPath;
+use blockraft_files::dag::node::UnixFsNode;
+use blockraft_files::dag::path::ContentPath;
 use blockraft_input::shown::escaped;
 use futures::StreamExt;
 use serde_json::json;
@@ -169,9 +169,9 @@ pub(super) fn last_name(path: &ContentPath) -> PathBuf {
 mod tests {
     use blockraft_blocks::Cid;
     use blockraft_files::disk::RestoreError;
-    use blockraft_graph::dag_pb::PbLink;
-    use blockraft_graph::node::UnixFsNode;
-    use blockraft_graph::unixfs::UnixFs;
+    use blockraft_files::dag::dag_pb::PbLink;
+    use blockraft_files::dag::node::UnixFsNode;
+    use blockraft_files::dag::unixfs::UnixFs;
 
     use super::{claimed_bytes, failure};
 

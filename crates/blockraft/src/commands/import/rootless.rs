@@ -5,7 +5,7 @@ use std::path::Path;
 
 use blockraft_blocks::Cid;
 use blockraft_client::{Client, PinOptions};
-use blockraft_graph::car::{CarDecoder, CarItem, CarOptions};
+use blockraft_files::dag::car::{CarDecoder, CarItem, CarOptions};
 use blockraft_input::shown::escaped;
 use tokio::io::{AsyncRead, AsyncReadExt};
 

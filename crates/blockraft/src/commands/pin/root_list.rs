@@ -2,7 +2,7 @@
 
 use std::io::IsTerminal;
 
-use blockraft_graph::path::ContentPath;
+use blockraft_files::dag::path::ContentPath;
 use blockraft_input::text;
 use tokio::io::AsyncReadExt;
 

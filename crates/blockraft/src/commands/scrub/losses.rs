@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use blockraft_blocks::{Cid, Codec, Multihash};
 use blockraft_catalog::{FOLDERS_PIN, FOLDERS_REFERENCE};
 use blockraft_client::{Client, Consistency, NamedPin, PinExtent};
-use blockraft_graph::links::{LinksLimits, links, stored};
+use blockraft_files::dag::links::{LinksLimits, links, stored};
 use blockraft_server::cluster_settings::denylist_blocks;
 use blockraft_types::NodeId;
 use futures::future::join_all;

@@ -1,0 +1,522 @@
+//! Reads CAR files of versions 1 and 2 from bytes that arrive in pieces of any size.
+
+use core::fmt;
+
+use blockraft_blocks::Cid;
+use blockraft_blocks::cid::{CID_BYTES_MAX, ParseCidError};
+use bytes::Bytes;
+use thiserror::Error;
+
+use super::input::Input;
+use crate::dag::dag_cbor;
+use crate::dag::foreign::{ForeignCid, cid_length};
+use crate::dag::value::{DecodeValueError, Value};
+
+/// Reads a CAR file as a value: bytes go in on arrival, header and sections come out.
+///
+/// Sections come out unverified, so that a caller can hash many at once with
+/// [`verify_sections`](super::verify_sections).
+///
+/// Memory doesn't grow with the file: the decoder holds the pieces that [`next_item`](Self::next_item) has yet to read, and
+/// an item across pieces. A section within a single piece is a slice of the piece, and keeps the piece alive.
+///
+/// ```
+/// use blockraft_blocks::{Block, Codec, HashCode};
+/// use blockraft_files::dag::car::{CarDecoder, CarEncoder, CarItem, CarOptions, verify_sections};
+///
+/// let block = Block::hash(HashCode::Sha2_256, "hello world");
+/// let root = block.cid(Codec::RAW);
+/// let (mut encoder, header) = CarEncoder::begin(&[root.clone()]);
+/// let mut file = header.to_vec();
+/// for piece in encoder.section(&root, block.bytes().clone()) {
+///     file.extend_from_slice(&piece);
+/// }
+///
+/// let mut decoder = CarDecoder::new(CarOptions::default());
+/// let mut sections = Vec::new();
+/// for piece in file.chunks(10) {
+///     decoder.push(piece.to_vec());
+///     while let Some(item) = decoder.next_item()? {
+///         match item {
+///             CarItem::Header(header) => assert_eq!(header.roots, [root.clone()]),
+///             CarItem::Section(section) => sections.push(section),
+///         }
+///     }
+/// }
+/// decoder.finish()?;
+/// assert_eq!(verify_sections(sections)?, [(root, block)]);
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+#[derive(Debug)]
+pub struct CarDecoder {
+    options: CarOptions,
+    input: Input,
+    place: Place,
+    /// Where the sections end: version 2 says so, version 1 goes on to the end of the file.
+    data_end: Option<u64>,
+    varint: Varint,
+    failed: Option<CarError>,
+}
+
+/// Limits and leniency of a [`CarDecoder`]. The length of a file has no limit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CarOptions {
+    /// The longest header in bytes. A root takes about 41 bytes.
+    pub header_bytes_max: usize,
+    /// The longest block in bytes.
+    pub block_bytes_max: usize,
+    /// The meaning of zeros behind the last section.
+    pub padding: Padding,
+}
+
+/// The meaning of zeros behind the last section.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Padding {
+    /// A damaged file. The specification asks for an error by default.
+    #[default]
+    Refused,
+    /// The end: zeros alone may follow. Filecoin pads files to a power of two.
+    Accepted,
+}
+
+/// Output of a [`CarDecoder`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum CarItem {
+    /// Comes first, and once.
+    Header(CarHeader),
+    /// A block, as the file has it.
+    Section(CarSection),
+}
+
+/// The beginning of a CAR file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CarHeader {
+    /// The version of the file.
+    pub version: CarVersion,
+    /// The roots, in the order of the file. Some files have no roots, or lack the blocks of the roots.
+    pub roots: Vec<Cid>,
+}
+
+/// The version of a CAR file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CarVersion {
+    /// A header and sections.
+    V1,
+    /// Version 1 inside of a frame with an index. The index is skipped.
+    V2,
+}
+
+/// An unverified block.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CarSection {
+    /// The name given by the file.
+    pub cid: Cid,
+    /// The bytes given by the file.
+    pub bytes: Bytes,
+    /// The offset of the section in the file.
+    pub offset: u64,
+}
+
+/// An unreadable CAR file, with the place.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CarError {
+    /// The byte offset in the file.
+    pub offset: u64,
+    /// The problem and the remedy.
+    pub problem: CarProblem,
+}
+
+impl fmt::Display for CarError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "byte {} of the CAR file: {}", self.offset, self.problem)
+    }
+}
+
+impl core::error::Error for CarError {
+    /// The problem is part of the message, so only its own cause follows.
+    fn source(&self) -> Option<&(dyn core::error::Error + 'static)> {
+        self.problem.source()
+    }
+}
+
+/// Problems of CAR files.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum CarProblem {
+    /// The file ends too early. The offset is the end's.
+    #[error("the file ends inside of {inside}; fetch or export the file again")]
+    Truncated {
+        /// The part without an end.
+        inside: CarPart,
+    },
+    /// A number too large, or not in the shortest form.
+    #[error("no valid length of {of}; the file is damaged or no CAR file")]
+    Length {
+        /// The part with the length.
+        of: CarPart,
+    },
+    /// A header over the limit.
+    #[error(
+        "a header of {bytes} bytes, over the limit of {bytes_max}; the file is no CAR file, or has to name fewer roots"
+    )]
+    HeaderTooLong {
+        /// The announced length.
+        bytes: u64,
+        /// The limit.
+        bytes_max: usize,
+    },
+    /// A header that isn't dag-cbor.
+    #[error("the header can't be read; the file is damaged or no CAR file")]
+    Header(#[source] DecodeValueError),
+    /// A header without a version or roots.
+    #[error("the header lacks {lacking}; the file is damaged or no CAR file")]
+    HeaderLacks {
+        /// The missing part.
+        lacking: &'static str,
+    },
+    /// A root that can't be verified here.
+    #[error("the root {cid} has a hash function that isn't supported here; export another root")]
+    ForeignRoot {
+        /// The root.
+        cid: ForeignCid,
+    },
+    /// A version other than 1 and 2, or other than 1 inside of version 2.
+    #[error("CAR version {version} isn't supported here; export the file as version 1")]
+    Version {
+        /// The version.
+        version: i128,
+    },
+    /// Version 2 with an impossible place of the data, as unfinished files have.
+    #[error("invalid data range ({size} bytes at byte {start}); the file was never finished, so export the file again")]
+    Frame {
+        /// The announced start of the data.
+        start: u64,
+        /// The announced length of the data.
+        size: u64,
+    },
+    /// A section over the limit.
+    #[error("a section of {bytes} bytes, over the limit of {bytes_max}; split the block, or raise the limit")]
+    SectionTooLong {
+        /// The announced length.
+        bytes: u64,
+        /// The limit, with room for a CID.
+        bytes_max: usize,
+    },
+    /// A section of no bytes, though every section has a CID.
+    #[error("an empty section; the file is damaged, or has zeros as padding: cut padding off at this byte")]
+    EmptySection,
+    /// More than zeros behind padding.
+    #[error("non-zero bytes after the padding; the file is damaged")]
+    BehindPadding,
+    /// The caller ended the file before the last item came out.
+    #[error("unread items remain; read all items before finishing")]
+    Unread,
+    /// A section with a refused CID.
+    #[error("the section's CID is refused; leave the block out, or name the block with a common hash function")]
+    Cid(#[source] ParseCidError),
+}
+
+/// A part of a CAR file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CarPart {
+    /// The header.
+    Header,
+    /// The frame of version 2: offsets and lengths.
+    Frame,
+    /// A section.
+    Section,
+    /// Bytes between frame and data.
+    Gap,
+    /// The data of version 2, between two sections.
+    Data,
+}
+
+/// The role of the next bytes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Place {
+    HeaderLength {
+        container: Container,
+    },
+    Header {
+        container: Container,
+        start: u64,
+        length: usize,
+    },
+    Frame {
+        start: u64,
+    },
+    Gap {
+        data_start: u64,
+    },
+    SectionLength,
+    Section {
+        start: u64,
+        length: usize,
+    },
+    Padding,
+    /// Behind the data of version 2: the index, or any bytes.
+    Behind,
+}
+
+/// The surroundings of a header.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Container {
+    File,
+    V2,
+}
+
+/// A varint, perhaps without the last bytes.
+#[derive(Clone, Copy, Debug, Default)]
+struct Varint {
+    number: u64,
+    bytes: u32,
+}
+
+impl CarDecoder {
+    /// A decoder at the beginning of a file.
+    #[must_use]
+    pub fn new(options: CarOptions) -> Self {
+        let place = Place::HeaderLength { container: Container::File };
+        Self { options, input: Input::default(), place, data_end: None, varint: Varint::default(), failed: None }
+    }
+
+    /// Takes the next bytes of the file. Call [`next_item`](Self::next_item) until no item comes before
+    /// the next push: unread bytes wait in memory.
+    pub fn push(&mut self, piece: impl Into<Bytes>) {
+        self.input.push(piece.into());
+    }
+
+    /// The next item, or `None` until more bytes arrive.
+    ///
+    /// # Errors
+    ///
+    /// [`CarError`] with the place in the file. Every later call gives the same error.
+    pub fn next_item(&mut self) -> Result<Option<CarItem>, CarError> {
+        if let Some(error) = &self.failed {
+            return Err(error.clone());
+        }
+        let item = self.advance();
+        if let Err(error) = &item {
+            self.failed = Some(error.clone());
+        }
+        item
+    }
+
+    /// Says that the file ended.
+    ///
+    /// # Errors
+    ///
+    /// [`CarProblem::Truncated`] if the file ends too early, [`CarProblem::Unread`] before the last item came out, and
+    /// errors of [`next_item`](Self::next_item).
+    pub fn finish(mut self) -> Result<(), CarError> {
+        let offset = self.offset();
+        if self.next_item()?.is_some() {
+            return Err(at(offset, CarProblem::Unread));
+        }
+        let inside = match self.place {
+            Place::HeaderLength { .. } | Place::Header { .. } => CarPart::Header,
+            Place::Frame { .. } => CarPart::Frame,
+            Place::Gap { .. } => CarPart::Gap,
+            Place::Section { .. } => CarPart::Section,
+            Place::SectionLength if self.varint.bytes != 0 => CarPart::Section,
+            Place::SectionLength | Place::Padding if self.data_end.is_some() => CarPart::Data,
+            Place::SectionLength | Place::Padding | Place::Behind => return Ok(()),
+        };
+        Err(CarError { offset: self.input.end(), problem: CarProblem::Truncated { inside } })
+    }
+
+    /// The offset in the file behind all read bytes.
+    #[must_use]
+    pub const fn offset(&self) -> u64 {
+        self.input.offset()
+    }
+
+    fn advance(&mut self) -> Result<Option<CarItem>, CarError> {
+        loop {
+            match self.place {
+                Place::HeaderLength { container } => {
+                    let start = self.input.offset() - u64::from(self.varint.bytes);
+                    let Some(bytes) = self.length(start, CarPart::Header)? else { return Ok(None) };
+                    let bytes_max = self.options.header_bytes_max;
+                    let length = usize::try_from(bytes).ok().filter(|length| *length <= bytes_max);
+                    let too_long = at(start, CarProblem::HeaderTooLong { bytes, bytes_max });
+                    self.place = Place::Header { container, start, length: length.ok_or(too_long)? };
+                    self.check_data_end(start, bytes, CarPart::Header)?;
+                }
+                Place::Header { container, start, length } => {
+                    let Some(header) = self.input.take(length) else { return Ok(None) };
+                    match read_header(&header).map_err(|problem| at(start, problem))? {
+                        Header::V1 { roots } => {
+                            self.place = Place::SectionLength;
+                            let version = match container {
+                                Container::File => CarVersion::V1,
+                                Container::V2 => CarVersion::V2,
+                            };
+                            return Ok(Some(CarItem::Header(CarHeader { version, roots })));
+                        }
+                        Header::V2 if container == Container::V2 => {
+                            return Err(at(start, CarProblem::Version { version: 2 }));
+                        }
+                        Header::V2 => self.place = Place::Frame { start: self.input.offset() },
+                    }
+                }
+                Place::Frame { start } => {
+                    let Some(frame) = self.input.take(FRAME_BYTES) else { return Ok(None) };
+                    let (data_start, size) = (little_endian(&frame, 16), little_endian(&frame, 24));
+                    let data_end =
+                        data_start.checked_add(size).filter(|_| self.input.offset() <= data_start && size != 0);
+                    self.data_end = Some(data_end.ok_or(at(start, CarProblem::Frame { start: data_start, size }))?);
+                    self.place = Place::Gap { data_start };
+                }
+                Place::Gap { data_start } => match data_start - self.input.offset() {
+                    0 => self.place = Place::HeaderLength { container: Container::V2 },
+                    missing if self.input.take_some(missing).is_none() => return Ok(None),
+                    _ => {}
+                },
+                Place::SectionLength => {
+                    let start = self.input.offset() - u64::from(self.varint.bytes);
+                    if self.data_end == Some(start) {
+                        self.place = Place::Behind;
+                        continue;
+                    }
+                    let Some(bytes) = self.length(start, CarPart::Section)? else { return Ok(None) };
+                    if bytes == 0 {
+                        match self.options.padding {
+                            Padding::Refused => return Err(at(start, CarProblem::EmptySection)),
+                            Padding::Accepted => self.place = Place::Padding,
+                        }
+                        continue;
+                    }
+                    let bytes_max = self.options.block_bytes_max.saturating_add(CID_BYTES_MAX);
+                    let length = usize::try_from(bytes).ok().filter(|length| *length <= bytes_max);
+                    let too_long = at(start, CarProblem::SectionTooLong { bytes, bytes_max });
+                    self.place = Place::Section { start, length: length.ok_or(too_long)? };
+                    self.check_data_end(start, bytes, CarPart::Section)?;
+                }
+                Place::Section { start, length } => {
+                    let Some(mut section) = self.input.take(length) else { return Ok(None) };
+                    self.place = Place::SectionLength;
+                    let cid = read_cid(&section).map_err(|source| at(start, CarProblem::Cid(source)))?;
+                    let bytes = section.split_off(cid.length);
+                    return Ok(Some(CarItem::Section(CarSection { cid: cid.cid, bytes, offset: start })));
+                }
+                Place::Padding => {
+                    let start = self.input.offset();
+                    let left = self.data_end.map_or(u64::MAX, |end| end.saturating_sub(start));
+                    if left == 0 {
+                        self.place = Place::Behind;
+                        continue;
+                    }
+                    let Some(zeros) = self.input.take_some(left) else { return Ok(None) };
+                    if let Some(place) = zeros.iter().position(|byte| *byte != 0) {
+                        return Err(at(start + place as u64, CarProblem::BehindPadding));
+                    }
+                }
+                Place::Behind => {
+                    if self.input.take_some(u64::MAX).is_none() {
+                        return Ok(None);
+                    }
+                }
+            }
+        }
+    }
+
+    /// Reads a varint, or `None` until the last byte arrives.
+    fn length(&mut self, start: u64, of: CarPart) -> Result<Option<u64>, CarError> {
+        while let Some(byte) = self.input.take_byte() {
+            let Varint { number, bytes } = self.varint;
+            let number = number | u64::from(byte & 0x7f) << (7 * bytes);
+            self.varint = Varint { number, bytes: bytes + 1 };
+            if byte & 0x80 == 0 {
+                if byte == 0 && bytes != 0 {
+                    return Err(at(start, CarProblem::Length { of }));
+                }
+                self.varint = Varint::default();
+                return Ok(Some(number));
+            }
+            if bytes + 1 == VARINT_BYTES_MAX {
+                return Err(at(start, CarProblem::Length { of }));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Refuses a part that goes on behind the data of version 2.
+    fn check_data_end(&self, start: u64, length: u64, inside: CarPart) -> Result<(), CarError> {
+        match self.data_end {
+            Some(end) if end < self.input.offset() + length => {
+                Err(at(end.max(start), CarProblem::Truncated { inside }))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+impl Default for CarOptions {
+    /// A header of 1 MiB, blocks of 2 MiB (the most that bitswap and trustless gateways take), no padding.
+    fn default() -> Self {
+        Self { header_bytes_max: 1 << 20, block_bytes_max: 2 << 20, padding: Padding::Refused }
+    }
+}
+
+impl fmt::Display for CarPart {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Header => "the header",
+            Self::Frame => "the second header of version 2",
+            Self::Section => "a section",
+            Self::Gap => "the bytes in front of the data",
+            Self::Data => "the data",
+        })
+    }
+}
+
+const fn at(offset: u64, problem: CarProblem) -> CarError {
+    CarError { offset, problem }
+}
+
+enum Header {
+    V1 { roots: Vec<Cid> },
+    V2,
+}
+
+fn read_header(bytes: &[u8]) -> Result<Header, CarProblem> {
+    let header = dag_cbor::decode(bytes).map_err(CarProblem::Header)?;
+    match header.step("version") {
+        Some(Value::Integer(1)) => {}
+        Some(Value::Integer(2)) => return Ok(Header::V2),
+        Some(Value::Integer(version)) => return Err(CarProblem::Version { version: *version }),
+        _ => return Err(CarProblem::HeaderLacks { lacking: "a version" }),
+    }
+    let lacks_roots = CarProblem::HeaderLacks { lacking: "a list of roots" };
+    let Some(Value::List(roots)) = header.step("roots") else { return Err(lacks_roots) };
+    let root = |root: &Value| match root {
+        Value::Link(cid) => Ok((**cid).clone()),
+        Value::ForeignLink(cid) => Err(CarProblem::ForeignRoot { cid: cid.clone() }),
+        _ => Err(lacks_roots.clone()),
+    };
+    Ok(Header::V1 { roots: roots.iter().map(root).collect::<Result<_, _>>()? })
+}
+
+/// A CID with data behind.
+struct CidPrefix {
+    cid: Cid,
+    length: usize,
+}
+
+fn read_cid(section: &[u8]) -> Result<CidPrefix, ParseCidError> {
+    let length = cid_length(section)?;
+    let cid = section.get(..length).ok_or(ParseCidError::Varint)?;
+    Ok(CidPrefix { cid: Cid::from_bytes(cid)?, length })
+}
+
+fn little_endian(bytes: &[u8], start: usize) -> u64 {
+    let number = bytes.get(start..start + 8).unwrap_or_default();
+    number.iter().rev().fold(0, |number, byte| number << 8 | u64::from(*byte))
+}
+
+/// Characteristics of 16 bytes, then the data's start, the data's length and the index's start.
+const FRAME_BYTES: usize = 40;
+
+/// As the multiformats specification has it.
+const VARINT_BYTES_MAX: u32 = 9;

@@ -1,0 +1,181 @@
+//! Conversions between [`Value`] and the [`Ipld`] of the crate `ipld-core` 0.4.
+//!
+//! Both directions copy the value, without recursion. A link with an unknown hash function becomes a
+//! [`Value::ForeignLink`]. Numbers stay as they are: only encoding refuses NaN or an integer out of range.
+//!
+//! ```
+//! use blockraft_files::dag::dag_json;
+//! use blockraft_files::dag::value::Value;
+//! use ipld_core::ipld;
+//! use ipld_core::ipld::Ipld;
+//!
+//! let theirs = ipld!({ "name": "Ada", "born": 1815 });
+//! let ours = Value::try_from(&theirs)?;
+//! assert_eq!(dag_json::encode(&ours)?, br#"{"born":1815,"name":"Ada"}"#);
+//! assert_eq!(Ipld::try_from(ours)?, theirs);
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+
+use blockraft_blocks::cid::ParseCidError;
+use ipld_core::ipld::Ipld;
+use thiserror::Error;
+
+use crate::dag::foreign::Target;
+use crate::dag::value::{DEPTH_MAX, Map, Value};
+
+/// A value that doesn't fit into the other type.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum ConvertValueError {
+    /// More than [`DEPTH_MAX`] lists and maps inside of each other.
+    #[error("more than {DEPTH_MAX} lists and maps inside of each other")]
+    TooDeep,
+    /// A link with a digest, or inline bytes, too long for [`Ipld`].
+    #[error("the link {link} has a digest of more than 64 bytes, which Ipld can't hold")]
+    LinkTooLong {
+        /// The link's CID, as text.
+        link: String,
+    },
+    /// A link that breaks the specification of CIDs, such as by a codec number of 64 bits.
+    #[error("the link {link} is refused")]
+    LinkRefused {
+        /// The link's CID, as text.
+        link: String,
+        /// Why.
+        source: ParseCidError,
+    },
+}
+
+impl TryFrom<&Value> for Ipld {
+    type Error = ConvertValueError;
+
+    fn try_from(value: &Value) -> Result<Self, ConvertValueError> {
+        convert(value)
+    }
+}
+
+impl TryFrom<Value> for Ipld {
+    type Error = ConvertValueError;
+
+    fn try_from(value: Value) -> Result<Self, ConvertValueError> {
+        convert(&value)
+    }
+}
+
+impl TryFrom<&Ipld> for Value {
+    type Error = ConvertValueError;
+
+    fn try_from(ipld: &Ipld) -> Result<Self, ConvertValueError> {
+        convert(ipld)
+    }
+}
+
+impl TryFrom<Ipld> for Value {
+    type Error = ConvertValueError;
+
+    fn try_from(ipld: Ipld) -> Result<Self, ConvertValueError> {
+        convert(&ipld)
+    }
+}
+
+/// Converts children before their parent, with the open lists and maps on the heap.
+fn convert<T: Tree>(root: &T) -> Result<T::Other, ConvertValueError> {
+    let mut parents = Vec::new();
+    let (mut current, mut waiting, mut converted) = (root, root.children().unwrap_or_default().into_iter(), Vec::new());
+    loop {
+        if let Some(child) = waiting.next() {
+            parents.push((current, waiting, converted));
+            let children = child.children();
+            if children.is_some() && DEPTH_MAX <= parents.len() {
+                return Err(ConvertValueError::TooDeep);
+            }
+            (current, waiting) = (child, children.unwrap_or_default().into_iter());
+            converted = Vec::with_capacity(waiting.len());
+        } else {
+            let other = current.to_other(converted)?;
+            let Some(parent) = parents.pop() else { return Ok(other) };
+            (current, waiting, converted) = parent;
+            converted.push(other);
+        }
+    }
+}
+
+/// One of the two types.
+trait Tree {
+    type Other;
+
+    /// The values directly inside a list or map; `None` for any other kind.
+    fn children(&self) -> Option<Vec<&Self>>;
+
+    /// The same value in the other type, given the converted `children` in their order.
+    fn to_other(&self, children: Vec<Self::Other>) -> Result<Self::Other, ConvertValueError>;
+}
+
+impl Tree for Value {
+    type Other = Ipld;
+
+    fn children(&self) -> Option<Vec<&Self>> {
+        match self {
+            Self::List(list) => Some(list.iter().collect()),
+            Self::Map(map) => Some(map.entries().iter().map(|(_, value)| value).collect()),
+            Self::Null
+            | Self::Bool(_)
+            | Self::Integer(_)
+            | Self::Float(_)
+            | Self::Text(_)
+            | Self::Bytes(_)
+            | Self::Link(_)
+            | Self::ForeignLink(_) => None,
+        }
+    }
+
+    fn to_other(&self, children: Vec<Ipld>) -> Result<Ipld, ConvertValueError> {
+        let too_long = |link| ConvertValueError::LinkTooLong { link };
+        Ok(match self {
+            Self::Null => Ipld::Null,
+            Self::Bool(truth) => Ipld::Bool(*truth),
+            Self::Integer(number) => Ipld::Integer(*number),
+            Self::Float(number) => Ipld::Float(*number),
+            Self::Text(text) => Ipld::String(text.clone()),
+            Self::Bytes(bytes) => Ipld::Bytes(bytes.clone()),
+            Self::List(_) => Ipld::List(children),
+            Self::Map(map) => Ipld::Map(map.entries().iter().map(|(name, _)| name.clone()).zip(children).collect()),
+            Self::Link(cid) => Ipld::Link(cid.as_ref().try_into().map_err(|_| too_long(cid.to_string()))?),
+            // A foreign CID is well-formed, so only its length can be refused.
+            Self::ForeignLink(cid) => Ipld::Link(cid.as_bytes().try_into().map_err(|_| too_long(cid.to_string()))?),
+        })
+    }
+}
+
+impl Tree for Ipld {
+    type Other = Value;
+
+    fn children(&self) -> Option<Vec<&Self>> {
+        match self {
+            Self::List(list) => Some(list.iter().collect()),
+            Self::Map(map) => Some(map.values().collect()),
+            _ => None,
+        }
+    }
+
+    fn to_other(&self, children: Vec<Value>) -> Result<Value, ConvertValueError> {
+        Ok(match self {
+            Self::Null => Value::Null,
+            Self::Bool(truth) => Value::Bool(*truth),
+            Self::Integer(number) => Value::Integer(*number),
+            Self::Float(number) => Value::Float(*number),
+            Self::String(text) => Value::Text(text.clone()),
+            Self::Bytes(bytes) => Value::Bytes(bytes.clone()),
+            Self::List(_) => Value::List(children),
+            Self::Map(map) => {
+                let entries = map.keys().cloned().zip(children).collect();
+                Value::Map(Map::new(entries).expect("a BTreeMap has no key twice"))
+            }
+            Self::Link(link) => match Target::from_bytes(&link.to_bytes()) {
+                Ok(Target::Known(cid)) => cid.into(),
+                Ok(Target::Foreign { cid, .. }) => Value::ForeignLink(cid),
+                Err(source) => return Err(ConvertValueError::LinkRefused { link: link.to_string(), source }),
+            },
+        })
+    }
+}

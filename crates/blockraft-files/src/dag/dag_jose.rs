@@ -1,0 +1,161 @@
+//! The codec dag-jose: signed (JWS) and encrypted (JWE) objects, stored as dag-cbor.
+//!
+//! [`codec`](crate::dag::codec) shows binary fields as base64url text, and a payload that is a CID also as the field `link`.
+//! No signature is verified.
+
+use blockraft_blocks::Codec;
+use multibase::Base;
+
+use crate::dag::dag_cbor;
+use crate::dag::foreign::Target;
+use crate::dag::value::{DecodeValueError, Event, Events, Map, Value};
+
+/// The pieces of a block, with a link in place of a payload that is a CID.
+pub(crate) struct LinkReader<'a> {
+    inner: dag_cbor::Reader<'a>,
+    depth: usize,
+    is_at_payload: bool,
+}
+
+impl<'a> LinkReader<'a> {
+    pub(crate) fn new(bytes: &'a [u8]) -> Self {
+        Self { inner: dag_cbor::Reader::of_links(bytes), depth: 0, is_at_payload: false }
+    }
+}
+
+impl<'a> Events<'a> for LinkReader<'a> {
+    fn next_event(&mut self) -> Result<Option<Event<'a>>, DecodeValueError> {
+        let (event, is_payload) = (self.inner.next_event()?, std::mem::take(&mut self.is_at_payload));
+        let mut link = None;
+        match &event {
+            Some(Event::ListBegins | Event::MapBegins) => self.depth += 1,
+            Some(Event::Ends) => self.depth -= 1,
+            Some(Event::Name(name)) => self.is_at_payload = self.depth == 1 && name == PAYLOAD,
+            Some(Event::Bytes(bytes)) if is_payload => link = Target::from_bytes(bytes).ok(),
+            Some(Event::Text(text)) if is_payload => {
+                link = Base::Base64Url.decode(text).ok().and_then(|bytes| Target::from_bytes(&bytes).ok());
+            }
+            _ => {}
+        }
+        Ok(link.map(Event::Link).or(event))
+    }
+
+    fn at(&self) -> usize {
+        self.inner.at()
+    }
+}
+
+/// The value for users, from the stored value. An error is the name of the field that doesn't fit.
+pub(crate) fn shown(stored: &Value) -> Result<Value, String> {
+    let (object, schema, _) = kind_of(stored)?;
+    let mut entries = convert(object.entries(), schema, |bytes| Value::Text(Base::Base64Url.encode(bytes)))?;
+    if object.get(LINK).is_none() {
+        entries.extend(link_of(object).map(|link| (LINK.to_owned(), link)));
+    }
+    Map::new(entries).map(Value::Map)
+}
+
+/// The reverse of [`shown`]. The flattened serialization of JOSE becomes the general one.
+pub(crate) fn stored(shown: &Value) -> Result<Value, String> {
+    let (object, schema, list) = kind_of(shown)?;
+    let link = link_of(object);
+    // Kubo can't read a block with another payload.
+    if object.get(PAYLOAD).is_some() && link.is_none() {
+        return Err(PAYLOAD.to_owned());
+    }
+    if object.get(LINK).is_some_and(|given| Some(given) != link.as_ref()) {
+        return Err(LINK.to_owned());
+    }
+    let is_general = object.get(list).is_some();
+    let entries = object.entries().iter().filter(|(name, _)| name != LINK).cloned();
+    let (mut outer, flattened): (Vec<_>, Vec<_>) =
+        entries.partition(|(name, _)| is_general || schema.iter().any(|(known, _)| known == name));
+    if !is_general && (link.is_some() || !flattened.is_empty()) {
+        outer.push((list.to_owned(), Value::List(vec![Value::Map(Map::new(flattened)?)])));
+    }
+    // Direct encryption has one recipient without fields. Kubo leaves that list out, which counts for the CID.
+    outer.retain(|(name, value)| name != RECIPIENTS || *value != Value::List(vec![Value::Map(Map::default())]));
+    Map::new(convert(&outer, schema, Value::Bytes)?).map(Value::Map)
+}
+
+/// The object, its schema, and the name of its list.
+fn kind_of(value: &Value) -> Result<(&Map, Schema, &'static str), String> {
+    match value {
+        Value::Map(object) if object.get(PAYLOAD).is_some() => Ok((object, JWS, SIGNATURES)),
+        Value::Map(object) if object.get(CIPHERTEXT).is_some() => Ok((object, JWE, RECIPIENTS)),
+        _ => Err(PAYLOAD.to_owned()),
+    }
+}
+
+/// Checks the fields, and writes the binary ones by `binary`.
+fn convert(
+    entries: &[(String, Value)],
+    schema: Schema,
+    binary: fn(Vec<u8>) -> Value,
+) -> Result<Vec<(String, Value)>, String> {
+    let lacks = |wanted: &str| entries.iter().all(|(name, _)| name != wanted);
+    if let Some((name, _)) = schema.iter().find(|(name, field)| matches!(field, Field::RequiredBytes) && lacks(name)) {
+        return Err((*name).to_owned());
+    }
+    let entry = |(name, value): &(String, Value)| {
+        let field = schema.iter().find(|(known, _)| known == name).map(|(_, field)| field);
+        let value = match (field, value) {
+            (Some(Field::Bytes | Field::RequiredBytes), _) => binary(bytes_of(value).ok_or(name)?),
+            (Some(Field::Any), _) => value.clone(),
+            (Some(Field::List(inner)), Value::List(items)) => {
+                let item = |item: &Value| match item {
+                    Value::Map(item) => Map::new(convert(item.entries(), inner, binary)?).map(Value::Map),
+                    _ => Err(name.clone()),
+                };
+                Value::List(items.iter().map(item).collect::<Result<_, _>>()?)
+            }
+            (Some(Field::List(_)) | None, _) => return Err(name.clone()),
+        };
+        Ok((name.clone(), value))
+    };
+    entries.iter().map(entry).collect()
+}
+
+fn link_of(object: &Map) -> Option<Value> {
+    Some(match Target::from_bytes(&bytes_of(object.get(PAYLOAD)?)?).ok()? {
+        Target::Known(cid) => cid.into(),
+        Target::Foreign { cid, .. } => Value::ForeignLink(cid),
+    })
+}
+
+fn bytes_of(value: &Value) -> Option<Vec<u8>> {
+    match value {
+        Value::Bytes(bytes) => Some(bytes.clone()),
+        other => Base::Base64Url.decode(other.as_text()?).ok(),
+    }
+}
+
+type Schema = &'static [(&'static str, Field)];
+
+enum Field {
+    RequiredBytes,
+    Bytes,
+    Any,
+    List(Schema),
+}
+
+/// The number of the codec.
+pub const CODEC: Codec = Codec(0x85);
+
+const JWS: Schema = &[(PAYLOAD, Field::RequiredBytes), (LINK, Field::Any), (SIGNATURES, Field::List(SIGNATURE))];
+const SIGNATURE: Schema = &[("signature", Field::RequiredBytes), ("protected", Field::Bytes), ("header", Field::Any)];
+const JWE: Schema = &[
+    (CIPHERTEXT, Field::RequiredBytes),
+    ("aad", Field::Bytes),
+    ("iv", Field::Bytes),
+    ("protected", Field::Bytes),
+    ("tag", Field::Bytes),
+    ("unprotected", Field::Any),
+    (RECIPIENTS, Field::List(&[("encrypted_key", Field::Bytes), ("header", Field::Any)])),
+];
+
+const PAYLOAD: &str = "payload";
+const LINK: &str = "link";
+const SIGNATURES: &str = "signatures";
+const CIPHERTEXT: &str = "ciphertext";
+const RECIPIENTS: &str = "recipients";

@@ -1,0 +1,248 @@
+//! The dag-pb codec: nodes with named links and data, in the only byte form allowed by the specification.
+
+use blockraft_blocks::Cid;
+use blockraft_blocks::cid::ParseCidError;
+use bytes::Bytes;
+use thiserror::Error;
+
+use crate::dag::protobuf::{Field, Fields, Value, WireError, push_bytes_field, push_bytes_header, push_varint_field};
+
+/// A dag-pb node: links, and data for the format above (UnixFS).
+///
+/// ```
+/// use blockraft_files::dag::dag_pb::{PbLink, PbNode};
+///
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// let cid = "bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e".parse()?;
+/// let link = PbLink { name: Some("hello.txt".into()), cid, size: Some(11) };
+/// let node = PbNode { links: vec![link], data: None };
+/// assert_eq!(PbNode::decode(&node.encode())?, node);
+/// # Ok(())
+/// # }
+/// ```
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct PbNode {
+    /// The links, in the order of the bytes.
+    pub links: Vec<PbLink>,
+    /// The data. Absent and empty data have different bytes, hence different CIDs.
+    pub data: Option<Bytes>,
+}
+
+/// A link of a [`PbNode`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PbLink {
+    /// The name, usually UTF-8. Absent and empty names have different bytes.
+    pub name: Option<Bytes>,
+    /// The target.
+    pub cid: Cid,
+    /// The claimed size of the target with all blocks below, in bytes. No reader may rely on the claim.
+    pub size: Option<u64>,
+}
+
+/// Bytes without a valid dag-pb node.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum DecodePbError {
+    /// A field ends behind the end of the message.
+    #[error("byte {offset}: dag-pb field longer than its message")]
+    CutOff {
+        /// Offset of the missing byte's field.
+        offset: usize,
+    },
+    /// A number above 64 bits.
+    #[error("byte {offset}: dag-pb number above 64 bits")]
+    Varint {
+        /// Offset of the number.
+        offset: usize,
+    },
+    /// A field outside of the schema, or with another wire type.
+    #[error("byte {offset}: field unknown to dag-pb")]
+    UnknownField {
+        /// Offset of the field.
+        offset: usize,
+    },
+    /// A second field of a kind, or a field in the wrong order.
+    #[error("byte {offset}: dag-pb field repeated or out of order")]
+    Order {
+        /// Offset of the field.
+        offset: usize,
+    },
+    /// A link without a CID.
+    #[error("byte {offset}: dag-pb link without a CID")]
+    NoCid {
+        /// Offset of the link.
+        offset: usize,
+    },
+    /// A link with a refused CID.
+    #[error("byte {offset}: CID of a dag-pb link refused")]
+    Cid {
+        /// Offset of the CID.
+        offset: usize,
+        /// The reason.
+        source: ParseCidError,
+    },
+}
+
+impl PbNode {
+    /// Reads a node, with a copy of the bytes. [`decode_shared`](Self::decode_shared) needs no copy.
+    ///
+    /// Links stay in the order of the bytes. Data in front of the links is accepted: IPFS has old blocks in that order.
+    ///
+    /// # Errors
+    ///
+    /// [`DecodePbError`] with the offset of the first fault.
+    pub fn decode(bytes: &[u8]) -> Result<Self, DecodePbError> {
+        Self::decode_shared(&Bytes::copy_from_slice(bytes))
+    }
+
+    /// Reads a node. Names and data share the memory of `bytes`.
+    ///
+    /// # Errors
+    ///
+    /// [`DecodePbError`] with the offset of the first fault.
+    pub fn decode_shared(bytes: &Bytes) -> Result<Self, DecodePbError> {
+        let mut links = Vec::new();
+        let data = visit_links(bytes, |link| links.push(link.shared(bytes)))?;
+        Ok(Self { links, data: data.map(|data| bytes.slice_ref(data)) })
+    }
+
+    /// The canonical bytes: links sorted by the bytes of their names, equal names in the given order, then data.
+    #[must_use]
+    pub fn encode(&self) -> Vec<u8> {
+        let mut links: Vec<&PbLink> = self.links.iter().collect();
+        links.sort_by_key(|link| link.name.as_deref().unwrap_or_default());
+        let data_bytes = self.data.as_ref().map_or(0, Bytes::len);
+        let mut writer = NodeWriter::with_capacity(data_bytes + USUAL_LINK_BYTES * links.len() + 8);
+        for link in links {
+            writer.push(&link.cid.to_bytes(), link.name.as_deref(), link.size);
+        }
+        writer.finish(self.data.as_deref())
+    }
+}
+
+/// Encodes a node whose links come in canonical order.
+pub(crate) struct NodeWriter {
+    bytes: Vec<u8>,
+    link: Vec<u8>,
+}
+
+impl NodeWriter {
+    pub(crate) fn with_capacity(bytes: usize) -> Self {
+        Self { bytes: Vec::with_capacity(bytes), link: Vec::with_capacity(USUAL_LINK_BYTES) }
+    }
+
+    pub(crate) fn push(&mut self, cid: &[u8], name: Option<&[u8]>, size: Option<u64>) {
+        self.link.clear();
+        push_bytes_field(&mut self.link, LINK_HASH, cid);
+        if let Some(name) = name {
+            push_bytes_field(&mut self.link, LINK_NAME, name);
+        }
+        if let Some(size) = size {
+            push_varint_field(&mut self.link, LINK_SIZE, size);
+        }
+        push_bytes_field(&mut self.bytes, LINKS, &self.link);
+    }
+
+    pub(crate) fn finish(mut self, data: Option<&[u8]>) -> Vec<u8> {
+        if let Some(data) = data {
+            push_bytes_field(&mut self.bytes, DATA, data);
+        }
+        self.bytes
+    }
+}
+
+/// The beginning of a node without links, with capacity for the `data_bytes` that must follow.
+pub(crate) fn begin_leaf(data_bytes: usize) -> Vec<u8> {
+    let mut node = Vec::with_capacity(data_bytes + 8);
+    push_bytes_header(&mut node, DATA, data_bytes);
+    node
+}
+
+/// A valid link inside the bytes of its node.
+pub(crate) struct LinkRef<'a> {
+    pub(crate) name: Option<&'a [u8]>,
+    pub(crate) size: Option<u64>,
+    pub(crate) cid_bytes: &'a [u8],
+    cid: Cid,
+}
+
+impl LinkRef<'_> {
+    /// `node` must be the bytes that the link was read from.
+    pub(crate) fn shared(self, node: &Bytes) -> PbLink {
+        PbLink { name: self.name.map(|name| node.slice_ref(name)), cid: self.cid, size: self.size }
+    }
+}
+
+/// Checks a node and visits its links, without collecting them. Returns the data.
+pub(crate) fn visit_links<'a>(
+    bytes: &'a [u8],
+    mut visit: impl FnMut(LinkRef<'a>),
+) -> Result<Option<&'a [u8]>, DecodePbError> {
+    let mut fields = Fields::new(bytes, 0);
+    let (mut data, mut has_links, mut links_ended) = (None, false, false);
+    while let Some(Field { number, value, offset }) = fields.next()? {
+        match (number, value) {
+            (LINKS, Value::Bytes { bytes: link, offset: inner }) if !links_ended => {
+                has_links = true;
+                visit(decode_link(link, inner)?);
+            }
+            (DATA, Value::Bytes { bytes, .. }) if data.is_none() => (data, links_ended) = (Some(bytes), has_links),
+            (LINKS | DATA, Value::Bytes { .. }) => return Err(DecodePbError::Order { offset }),
+            _ => return Err(DecodePbError::UnknownField { offset }),
+        }
+    }
+    Ok(data)
+}
+
+/// The data of a node, without checking the rest.
+pub(crate) fn peek_data(node: &Bytes) -> Option<Bytes> {
+    let mut fields = Fields::new(node, 0);
+    loop {
+        if let Field { number: DATA, value: Value::Bytes { bytes, .. }, .. } = fields.next().ok()?? {
+            return Some(node.slice_ref(bytes));
+        }
+    }
+}
+
+#[inline]
+fn decode_link(link: &[u8], link_offset: usize) -> Result<LinkRef<'_>, DecodePbError> {
+    let (mut cid, mut name, mut size) = (None, None, None);
+    let mut fields = Fields::new(link, link_offset);
+    let mut last = 0;
+    while let Some(Field { number, value, offset }) = fields.next()? {
+        match (number, value) {
+            (LINK_HASH | LINK_NAME | LINK_SIZE, _) if number <= last => return Err(DecodePbError::Order { offset }),
+            (LINK_HASH, Value::Bytes { bytes, offset }) => {
+                cid = Some((Cid::from_bytes(bytes).map_err(|source| DecodePbError::Cid { offset, source })?, bytes));
+            }
+            (LINK_NAME, Value::Bytes { bytes, .. }) => name = Some(bytes),
+            (LINK_SIZE, Value::Varint(bytes)) => size = Some(bytes),
+            _ => return Err(DecodePbError::UnknownField { offset }),
+        }
+        last = number;
+    }
+    let (cid, cid_bytes) = cid.ok_or(DecodePbError::NoCid { offset: link_offset })?;
+    Ok(LinkRef { name, size, cid_bytes, cid })
+}
+
+impl From<WireError> for DecodePbError {
+    fn from(error: WireError) -> Self {
+        match error {
+            WireError::CutOff { offset } => Self::CutOff { offset },
+            WireError::Varint { offset } => Self::Varint { offset },
+            WireError::WireType { offset, .. } => Self::UnknownField { offset },
+        }
+    }
+}
+
+// Field numbers of PBNode.
+const DATA: u64 = 1;
+const LINKS: u64 = 2;
+
+// Field numbers of PBLink.
+const LINK_HASH: u64 = 1;
+const LINK_NAME: u64 = 2;
+const LINK_SIZE: u64 = 3;
+
+/// A CIDv1 of sha2-256, an empty name and a size, in bytes.
+const USUAL_LINK_BYTES: usize = 48;

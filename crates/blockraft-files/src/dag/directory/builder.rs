@@ -1,0 +1,162 @@
+//! Blocks of a directory, from entries.
+
+use std::collections::BTreeMap;
+
+use blockraft_blocks::Cid;
+use bytes::Bytes;
+use thiserror::Error;
+
+use crate::dag::dag_pb::{PbLink, PbNode};
+use crate::dag::entry::{Entry, UnsafeName, is_safe_name};
+use crate::dag::hamt::{Trie, TrieRoot};
+use crate::dag::metadata::Metadata;
+use crate::dag::profile::{DirectoryMeasure, NamedBlock, Profile};
+use crate::dag::recipe::Recipe;
+use crate::dag::unixfs::{UnixFs, UnixFsKind};
+
+/// Makes the blocks of a directory. Without entries the result is the empty directory.
+///
+/// ```
+/// use blockraft_files::dag::directory::DirectoryBuilder;
+/// use blockraft_files::dag::profile::Profile;
+///
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// let empty = DirectoryBuilder::new(Profile::default()).finish()?;
+/// assert_eq!(empty.cid.to_string(), "bafybeiczsscdsbs7ffqz55asqdf3smv6klcw3gofszvwlyarci47bgf354");
+///
+/// let mut parent = DirectoryBuilder::new(Profile::default());
+/// parent.add(empty.into_entry("a folder"))?;
+/// assert_eq!(parent.finish()?.blocks.len(), 1);
+/// # Ok(())
+/// # }
+/// ```
+#[derive(Clone, Debug)]
+pub struct DirectoryBuilder {
+    recipe: Recipe,
+    metadata: Metadata,
+    entries: BTreeMap<Bytes, (Cid, u64)>,
+}
+
+/// The blocks of a directory or symlink, and the root's CID.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BuiltNode {
+    /// The blocks, the root last, without the blocks of the entries and without inlined blocks.
+    pub blocks: Vec<NamedBlock>,
+    /// The root.
+    pub cid: Cid,
+    /// Bytes of all blocks, with the blocks of the entries.
+    pub total_size: u64,
+}
+
+/// A directory without a possible form.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum BuildDirectoryError {
+    /// Two names with the same 64-bit hash. Never an accident.
+    #[error("{:?} has the hash of another name in the directory", String::from_utf8_lossy(name))]
+    EqualHashes {
+        /// A name with the hash.
+        name: Bytes,
+    },
+}
+
+impl DirectoryBuilder {
+    /// A directory without entries.
+    #[must_use]
+    pub const fn new(profile: Profile) -> Self {
+        Self::with_recipe(Recipe::new(profile))
+    }
+
+    /// A directory without entries, with further choices.
+    #[must_use]
+    pub const fn with_recipe(recipe: Recipe) -> Self {
+        Self { recipe, metadata: Metadata::NONE, entries: BTreeMap::new() }
+    }
+
+    /// Stores a mode and a time in the root.
+    #[must_use]
+    pub const fn with_metadata(mut self, metadata: Metadata) -> Self {
+        self.metadata = metadata;
+        self
+    }
+
+    /// Adds an entry, and returns the earlier entry of that name.
+    ///
+    /// # Errors
+    ///
+    /// [`UnsafeName`] for names impossible for a file; see [`is_safe_name`].
+    pub fn add(&mut self, entry: Entry) -> Result<Option<Entry>, UnsafeName> {
+        let Entry { name, cid, total_size } = entry;
+        if !is_safe_name(&name) {
+            return Err(UnsafeName { name });
+        }
+        let earlier = self.entries.insert(name.clone(), (cid, total_size));
+        Ok(earlier.map(|(cid, total_size)| Entry { name, cid, total_size }))
+    }
+
+    /// Makes the blocks: one, or a trie of shards for a directory above a limit of the recipe.
+    ///
+    /// # Errors
+    ///
+    /// [`BuildDirectoryError`] for names made to collide.
+    pub fn finish(self) -> Result<BuiltNode, BuildDirectoryError> {
+        let Self { recipe, metadata, entries } = self;
+        let profile = recipe.profile;
+        let has_few = recipe.directory_links_max.is_none_or(|links_max| entries.len() <= links_max);
+        let names_and_cids = |(name, (cid, _)): (&Bytes, &(Cid, u64))| name.len() + cid.to_bytes().len();
+        let measure: usize = entries.iter().map(names_and_cids).sum();
+        // Names and CIDs are a part of the block: alone above the limit, names and CIDs decide under either measure.
+        if has_few && measure <= profile.directory_bytes_max {
+            let link = |(name, (cid, size)): (&Bytes, &(Cid, u64))| PbLink {
+                name: Some(name.clone()),
+                cid: cid.clone(),
+                size: Some(*size),
+            };
+            let data = Some(metadata.onto(UnixFs::new(UnixFsKind::Directory)).encode().into());
+            let bytes = PbNode { links: entries.iter().map(link).collect(), data }.encode();
+            let fits = match profile.directory_measure {
+                DirectoryMeasure::NamesAndCids => true,
+                DirectoryMeasure::Block => bytes.len() <= profile.directory_bytes_max,
+            };
+            if fits {
+                // Sizes may be claims from outside: a sum above 64 bits must not panic.
+                let below = entries.values().fold(0_u64, |sum, (_, size)| sum.saturating_add(*size));
+                return Ok(BuiltNode::single(&recipe, bytes, below));
+            }
+        }
+        let mut blocks = Vec::new();
+        let entries = entries.into_iter().map(|(name, (cid, total_size))| Entry { name, cid, total_size });
+        let TrieRoot { cid, total_size } = Trie::build(&recipe, metadata, entries, &mut blocks)
+            .map_err(|equal| BuildDirectoryError::EqualHashes { name: equal.name })?;
+        Ok(BuiltNode { blocks, cid, total_size })
+    }
+}
+
+/// Makes a symbolic link. The target is not checked, and may lead anywhere.
+#[must_use]
+pub fn symlink(profile: &Profile, target: impl Into<Bytes>) -> BuiltNode {
+    symlink_with(&Recipe::new(*profile), target, Metadata::NONE)
+}
+
+/// As [`symlink`], with further choices and a time. As in Kubo, a link has no mode.
+#[must_use]
+pub fn symlink_with(recipe: &Recipe, target: impl Into<Bytes>, metadata: Metadata) -> BuiltNode {
+    let message = UnixFs { data: Some(target.into()), modified: metadata.modified, ..UnixFs::new(UnixFsKind::Symlink) };
+    let node = PbNode { links: Vec::new(), data: Some(message.encode().into()) };
+    BuiltNode::single(recipe, node.encode(), 0)
+}
+
+impl BuiltNode {
+    /// The entry for a directory above.
+    #[must_use]
+    pub fn into_entry(self, name: impl Into<Bytes>) -> Entry {
+        Entry { name: name.into(), cid: self.cid, total_size: self.total_size }
+    }
+
+    pub(super) fn single(recipe: &Recipe, bytes: Vec<u8>, below: u64) -> Self {
+        let total_size = below.saturating_add(bytes.len() as u64);
+        let mut blocks = Vec::new();
+        let cid = recipe.name_node(bytes).put_into(&mut blocks);
+        Self { blocks, cid, total_size }
+    }
+}

@@ -1,0 +1,214 @@
+//! One changed entry of a directory. In a sharded directory, only the shards on the way to the entry are made anew.
+
+use blockraft_blocks::{Block, Cid};
+use bytes::Bytes;
+use thiserror::Error;
+
+use crate::dag::dag_pb::{NodeWriter, visit_links};
+use crate::dag::directory::builder::{BuildDirectoryError, BuiltNode, DirectoryBuilder};
+use crate::dag::directory::reader::{Listing, Opened, ReadDirectoryError, entry, plain_metadata};
+use crate::dag::entry::{Entry, UnsafeName, is_safe_name};
+use crate::dag::hamt::{Bucket, Place, Shard, Trie, TrieRoot};
+use crate::dag::metadata::Metadata;
+use crate::dag::recipe::Recipe;
+use crate::dag::step::{Step, Wanted};
+use crate::dag::unixfs::{UnixFs, UnixFsKind};
+
+/// Sets or removes an entry. The result is what [`DirectoryBuilder`] makes of the new entries.
+///
+/// A sharded directory keeps its number of buckets, and becomes plain only by a removal. The mode and the time stay.
+///
+/// ```
+/// use blockraft_files::dag::directory::{DirectoryBuilder, DirectoryEdit};
+/// use blockraft_files::dag::recipe::Recipe;
+/// use blockraft_files::dag::step::Step;
+///
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// let empty = DirectoryBuilder::with_recipe(Recipe::default()).finish()?;
+/// let mut edit = DirectoryEdit::set(empty.cid.clone(), Recipe::default(), empty.clone().into_entry("inner"));
+/// assert_eq!(edit.step()?, Step::Need(vec![empty.cid.clone()]));
+/// edit.give(&empty.blocks[0].block);
+/// assert!(matches!(edit.step()?, Step::Ready(changed) if changed.cid != empty.cid));
+/// # Ok(())
+/// # }
+/// ```
+#[derive(Clone, Debug)]
+pub struct DirectoryEdit {
+    directory: Cid,
+    recipe: Recipe,
+    name: Bytes,
+    /// `None` for a removal.
+    entry: Option<Entry>,
+    metadata: Metadata,
+    /// The shards from the root down towards the name.
+    way: Vec<Shard>,
+    /// The next node on the way; `None` at the end of the way.
+    next: Option<(Wanted, Place)>,
+    /// After a removal: the remaining entries so far with their measure, as long as one block can hold them.
+    rest: Option<(Listing, Vec<Entry>, usize)>,
+}
+
+/// A directory that can't take a change.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum EditDirectoryError {
+    /// The graph is no directory.
+    #[error(transparent)]
+    Read(#[from] ReadDirectoryError),
+    /// The new name is impossible for a file, or another name in the same block is.
+    #[error(transparent)]
+    Name(#[from] UnsafeName),
+    /// The entries have no possible form.
+    #[error(transparent)]
+    Build(#[from] BuildDirectoryError),
+}
+
+impl DirectoryEdit {
+    /// Adds `entry`, in place of an entry with the same name.
+    #[must_use]
+    pub fn set(directory: Cid, recipe: Recipe, entry: Entry) -> Self {
+        Self { entry: Some(entry.clone()), ..Self::remove(directory, recipe, entry.name) }
+    }
+
+    /// Removes the entry `name`, if there is one.
+    #[must_use]
+    pub fn remove(directory: Cid, recipe: Recipe, name: Bytes) -> Self {
+        let next = Some((Wanted::new(directory.clone()), Place::ROOT));
+        Self { directory, recipe, name, entry: None, metadata: Metadata::NONE, way: Vec::new(), next, rest: None }
+    }
+
+    /// Takes a block. A block without a request by the last [`step`](Self::step) is ignored.
+    pub fn give(&mut self, block: &Block) {
+        if let Some((node, _)) = &mut self.next {
+            node.give(block);
+        }
+        if let Some((listing, ..)) = &mut self.rest {
+            listing.give(block);
+        }
+    }
+
+    /// The new blocks, or a request for blocks.
+    ///
+    /// # Errors
+    ///
+    /// [`EditDirectoryError`] at the first bad node.
+    pub fn step(&mut self) -> Result<Step<BuiltNode>, EditDirectoryError> {
+        if self.entry.is_some() && !is_safe_name(&self.name) {
+            return Err(UnsafeName { name: self.name.clone() }.into());
+        }
+        while let Some((node, place)) = &self.next {
+            let Some(bytes) = node.bytes() else { return Ok(Step::Need(vec![node.cid().clone()])) };
+            if let Some(metadata) = plain_metadata(node.cid(), bytes, *place)
+                && let Some(built) = self.copy_plain(bytes, metadata)
+            {
+                return Ok(Step::Ready(built));
+            }
+            let (opened, metadata) = Opened::open(node.cid(), bytes, *place)?;
+            if self.way.is_empty() {
+                self.metadata = metadata;
+            }
+            match opened {
+                // Of equal names, the first counts.
+                Opened::Plain(links) => return self.anew(links.into_iter().rev().map(entry)).map(Step::Ready),
+                Opened::Shard(shard) => self.descend(shard),
+            }
+        }
+        while let Some((listing, entries, measure)) = &mut self.rest {
+            match listing.step()? {
+                Step::Need(cids) => return Ok(Step::Need(cids)),
+                Step::Ready(None) => {
+                    let entries = entries.clone();
+                    return self.anew(entries.into_iter()).map(Step::Ready);
+                }
+                Step::Ready(Some(entry)) if entry.name == self.name => {}
+                Step::Ready(Some(entry)) => {
+                    *measure += measure_of(&entry);
+                    entries.push(entry);
+                    if self.recipe.profile.directory_bytes_max < *measure {
+                        self.rest = None;
+                    }
+                }
+            }
+        }
+        self.along_the_way().map(Step::Ready)
+    }
+
+    fn descend(&mut self, shard: Shard) {
+        self.next = match shard.find(&self.name) {
+            Some(Bucket::Shard(cid, place)) => Some((Wanted::new(cid), place)),
+            Some(Bucket::Entry(_)) | None => None,
+        };
+        self.way.push(shard);
+        if self.next.is_none() && self.entry.is_none() && !self.is_surely_large() {
+            self.rest = Some((Listing::new(self.directory.clone()).with_blocks_ahead(BLOCKS_AHEAD), Vec::new(), 0));
+        }
+    }
+
+    /// Hashes spread the entries evenly, so the second shard on the way is a sample. Counting would read many shards.
+    fn is_surely_large(&self) -> bool {
+        let [root, sample, ..] = self.way.as_slice() else { return false };
+        let measure: usize = sample.slots().map(measure_of).sum();
+        measure.saturating_mul(root.slots().count()) / MARGIN > self.recipe.profile.directory_bytes_max
+    }
+
+    /// Copies the links with the change in one pass, which saves collecting, sorting and measuring them. `None` unless they
+    /// are as the builder would leave them, and the directory surely stays plain.
+    fn copy_plain(&self, old: &[u8], metadata: Metadata) -> Option<BuiltNode> {
+        let mut writer = NodeWriter::with_capacity(old.len() + self.name.len() + SPARE_BYTES);
+        let (mut links, mut below) = (0, 0_u64);
+        let mut push = |cid: &[u8], name: &[u8], size: u64| {
+            writer.push(cid, Some(name), Some(size));
+            (links, below) = (links + 1, below.saturating_add(size));
+        };
+        let (mut pending, mut previous, mut is_usual) = (self.entry.as_ref(), None, true);
+        let visited = visit_links(old, |link| {
+            let name = link.name.unwrap_or_default();
+            is_usual &= link.size.is_some() && is_safe_name(name) && previous < link.name;
+            previous = link.name;
+            if let Some(new) = pending.take_if(|new| *new.name <= *name) {
+                push(&new.cid.to_bytes(), &new.name, new.total_size);
+            }
+            if name != self.name {
+                push(link.cid_bytes, name, link.size.unwrap_or(0));
+            }
+        });
+        if let Some(new) = pending {
+            push(&new.cid.to_bytes(), &new.name, new.total_size);
+        }
+        let bytes = writer.finish(Some(&metadata.onto(UnixFs::new(UnixFsKind::Directory)).encode()));
+        // No measure of a directory exceeds the length of its block.
+        let fits = bytes.len() <= self.recipe.profile.directory_bytes_max
+            && self.recipe.directory_links_max.is_none_or(|links_max| links <= links_max);
+        (visited.is_ok() && is_usual && fits).then(|| BuiltNode::single(&self.recipe, bytes, below))
+    }
+
+    /// The directory of `entries` with the change.
+    fn anew(&self, entries: impl Iterator<Item = Entry>) -> Result<BuiltNode, EditDirectoryError> {
+        let mut builder = DirectoryBuilder::with_recipe(self.recipe).with_metadata(self.metadata);
+        for entry in entries.filter(|entry| entry.name != self.name).chain(self.entry.clone()) {
+            builder.add(entry)?;
+        }
+        Ok(builder.finish()?)
+    }
+
+    fn along_the_way(&self) -> Result<BuiltNode, EditDirectoryError> {
+        let mut blocks = Vec::new();
+        let TrieRoot { cid, total_size } =
+            Trie::change(&self.recipe, self.metadata, self.way.clone(), &self.name, self.entry.clone(), &mut blocks)
+                .map_err(|equal| BuildDirectoryError::EqualHashes { name: equal.name })?;
+        Ok(BuiltNode { blocks, cid, total_size })
+    }
+}
+
+fn measure_of(entry: &Entry) -> usize {
+    entry.name.len() + entry.cid.to_bytes().len()
+}
+
+/// How many times a sample has to exceed the limit of a plain directory.
+const MARGIN: usize = 4;
+
+/// The most blocks of a request.
+const BLOCKS_AHEAD: usize = 16;
+
+/// Space for a new link without its name.
+const SPARE_BYTES: usize = 96;

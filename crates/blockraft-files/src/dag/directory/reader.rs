@@ -1,0 +1,233 @@
+//! Entries of a directory, from blocks in the order of need.
+
+use std::collections::BTreeSet;
+
+use blockraft_blocks::{Block, Cid, Codec};
+use bytes::Bytes;
+use thiserror::Error;
+
+use crate::dag::dag_pb::{PbLink, peek_data, visit_links};
+use crate::dag::entry::Entry;
+use crate::dag::hamt::{Bucket, Place, Shard};
+use crate::dag::metadata::Metadata;
+use crate::dag::node::{ReadNodeError, UnixFsNode};
+use crate::dag::step::{Step, Wanted};
+use crate::dag::unixfs::{UnixFs, UnixFsKind};
+
+/// Looks up a name in a directory, plain or sharded.
+///
+/// ```
+/// use blockraft_files::dag::directory::{DirectoryBuilder, Lookup};
+/// use blockraft_files::dag::profile::Profile;
+/// use blockraft_files::dag::step::Step;
+///
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// let directory = DirectoryBuilder::new(Profile::default()).finish()?;
+/// let mut lookup = Lookup::new(directory.cid.clone(), "notes.txt");
+/// assert_eq!(lookup.step()?, Step::Need(vec![directory.cid]));
+/// lookup.give(&directory.blocks[0].block);
+/// assert_eq!(lookup.step()?, Step::Ready(None));
+/// # Ok(())
+/// # }
+/// ```
+#[derive(Clone, Debug)]
+pub struct Lookup {
+    name: Bytes,
+    node: Wanted,
+    place: Place,
+}
+
+/// Lists a directory: by name if plain, by the hashes of the names if sharded.
+///
+/// Names are unique: of entries with the same name, only the first is listed, as a [`Lookup`] finds the first.
+#[derive(Clone, Debug)]
+pub struct Listing {
+    /// The next item on top.
+    stack: Vec<Item>,
+    blocks_ahead: usize,
+}
+
+#[derive(Clone, Debug)]
+enum Item {
+    Entry(Entry),
+    Node(Wanted, Place),
+}
+
+/// A graph without a readable directory.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum ReadDirectoryError {
+    /// No UnixFS node.
+    #[error(transparent)]
+    Node(#[from] ReadNodeError),
+    /// A file, symlink or other kind.
+    #[error("{cid} is no directory: {kind:?}")]
+    Kind {
+        /// The block.
+        cid: Cid,
+        /// The kind.
+        kind: UnixFsKind,
+    },
+    /// A shard with entries in wrong buckets, or with parameters unknown to IPFS.
+    #[error("{cid} breaks the rules of sharded directories")]
+    Shard {
+        /// The block.
+        cid: Cid,
+    },
+}
+
+impl Lookup {
+    /// Looks for `name` in `directory`.
+    #[must_use]
+    pub fn new(directory: Cid, name: impl Into<Bytes>) -> Self {
+        Self { name: name.into(), node: Wanted::new(directory), place: Place::ROOT }
+    }
+
+    /// Takes a block. A block without a request by the last [`step`](Self::step) is ignored.
+    pub fn give(&mut self, block: &Block) {
+        self.node.give(block);
+    }
+
+    /// The entry, the next block on the way, or `None` for an absent name.
+    ///
+    /// # Errors
+    ///
+    /// [`ReadDirectoryError`] at the first bad node.
+    pub fn step(&mut self) -> Result<Step<Option<Entry>>, ReadDirectoryError> {
+        loop {
+            let Some(bytes) = self.node.bytes() else { return Ok(Step::Need(vec![self.node.cid().clone()])) };
+            let found = if plain_metadata(self.node.cid(), bytes, self.place).is_none()
+                && let Opened::Shard(shard) = Opened::open(self.node.cid(), bytes, self.place)?.0
+            {
+                shard.find(&self.name)
+            } else {
+                self.find_plain(bytes)?.map(Bucket::Entry)
+            };
+            match found {
+                Some(Bucket::Shard(cid, place)) => (self.node, self.place) = (Wanted::new(cid), place),
+                Some(Bucket::Entry(entry)) => return Ok(Step::Ready(Some(entry).filter(|it| it.name == self.name))),
+                None => return Ok(Step::Ready(None)),
+            }
+        }
+    }
+
+    /// Checks all links, but keeps only the first with the name.
+    fn find_plain(&self, bytes: &Bytes) -> Result<Option<Entry>, ReadDirectoryError> {
+        let mut found = None;
+        let visited = visit_links(bytes, |link| {
+            if found.is_none() && link.name.unwrap_or_default() == self.name {
+                found = Some(entry(link.shared(bytes)));
+            }
+        });
+        visited.map_err(|source| ReadNodeError::DagPb { cid: self.node.cid().clone(), source: Box::new(source) })?;
+        Ok(found)
+    }
+}
+
+impl Listing {
+    /// Lists `directory`.
+    #[must_use]
+    pub fn new(directory: Cid) -> Self {
+        Self { stack: vec![Item::Node(Wanted::new(directory), Place::ROOT)], blocks_ahead: 1 }
+    }
+
+    /// Asks for up to `blocks` at a time, and holds as many in memory per level of the tree.
+    #[must_use]
+    pub fn with_blocks_ahead(mut self, blocks: usize) -> Self {
+        self.blocks_ahead = blocks.max(1);
+        self
+    }
+
+    /// Takes a block. Blocks without a request by the last [`step`](Self::step) are ignored.
+    pub fn give(&mut self, block: &Block) {
+        for item in self.stack.iter_mut().rev().filter(|item| item.is_node()).take(self.blocks_ahead) {
+            match item {
+                Item::Node(node, _) => node.give(block),
+                Item::Entry(_) => {}
+            }
+        }
+    }
+
+    /// The next entry, a request for blocks, or `None` behind the last entry.
+    ///
+    /// # Errors
+    ///
+    /// [`ReadDirectoryError`] at the first bad node.
+    pub fn step(&mut self) -> Result<Step<Option<Entry>>, ReadDirectoryError> {
+        loop {
+            let (node, place) = match self.stack.pop() {
+                None => return Ok(Step::Ready(None)),
+                Some(Item::Entry(entry)) => return Ok(Step::Ready(Some(entry))),
+                Some(Item::Node(node, place)) => (node, place),
+            };
+            let Some(bytes) = node.bytes() else {
+                self.stack.push(Item::Node(node, place));
+                return Ok(Step::Need(self.missing()));
+            };
+            match Opened::open(node.cid(), bytes, place)?.0 {
+                Opened::Plain(links) => {
+                    let mut names = BTreeSet::new();
+                    let mut entries: Vec<Item> = Vec::with_capacity(links.len());
+                    let unique = links.into_iter().map(entry).filter(|entry| names.insert(entry.name.clone()));
+                    entries.extend(unique.map(Item::Entry));
+                    self.stack.extend(entries.into_iter().rev());
+                }
+                Opened::Shard(shard) => self.stack.extend(shard.into_buckets().rev().map(|bucket| match bucket {
+                    Bucket::Entry(entry) => Item::Entry(entry),
+                    Bucket::Shard(cid, place) => Item::Node(Wanted::new(cid), place),
+                })),
+            }
+        }
+    }
+
+    fn missing(&self) -> Vec<Cid> {
+        let nodes = self.stack.iter().rev().filter(|item| item.is_node()).take(self.blocks_ahead);
+        let missing = nodes.filter_map(|item| match item {
+            Item::Node(node, _) => node.bytes().is_none().then(|| node.cid().clone()),
+            Item::Entry(_) => None,
+        });
+        missing.collect()
+    }
+}
+
+impl Item {
+    const fn is_node(&self) -> bool {
+        matches!(self, Self::Node(..))
+    }
+}
+
+/// A node of a directory.
+pub(super) enum Opened {
+    Plain(Vec<PbLink>),
+    Shard(Shard),
+}
+
+impl Opened {
+    pub(super) fn open(cid: &Cid, bytes: &Bytes, place: Place) -> Result<(Self, Metadata), ReadDirectoryError> {
+        let UnixFsNode { links, message } = UnixFsNode::read(cid, bytes)?;
+        match message.kind {
+            UnixFsKind::Directory if place == Place::ROOT => Ok((Self::Plain(links), Metadata::of(&message))),
+            UnixFsKind::HamtShard => Shard::open(links, &message, place)
+                .map(|shard| (Self::Shard(shard), Metadata::of(&message)))
+                .ok_or_else(|| ReadDirectoryError::Shard { cid: cid.clone() }),
+            kind @ (UnixFsKind::Directory
+            | UnixFsKind::Raw
+            | UnixFsKind::File
+            | UnixFsKind::Metadata
+            | UnixFsKind::Symlink) => Err(ReadDirectoryError::Kind { cid: cid.clone(), kind }),
+        }
+    }
+}
+
+/// The metadata of a node that [opens](Opened::open) as a plain directory if it is valid dag-pb. Decodes no link.
+pub(super) fn plain_metadata(cid: &Cid, bytes: &Bytes, place: Place) -> Option<Metadata> {
+    if place != Place::ROOT || cid.codec() != Codec::DAG_PB {
+        return None;
+    }
+    let message = UnixFs::decode(&peek_data(bytes)?).ok()?;
+    (message.kind == UnixFsKind::Directory).then(|| Metadata::of(&message))
+}
+
+pub(super) fn entry(link: PbLink) -> Entry {
+    Entry { name: link.name.unwrap_or_default(), cid: link.cid, total_size: link.size.unwrap_or(0) }
+}

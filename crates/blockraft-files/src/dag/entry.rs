@@ -1,0 +1,39 @@
+//! Entries of a directory, and names without danger for a file system.
+
+use blockraft_blocks::Cid;
+use bytes::Bytes;
+use thiserror::Error;
+
+/// An entry of a directory.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Entry {
+    /// The name, usually UTF-8.
+    pub name: Bytes,
+    /// The root of the file, directory or symlink.
+    pub cid: Cid,
+    /// Bytes of all blocks below `cid`. In a directory from outside the size is a mere claim, and 0 when absent.
+    pub total_size: u64,
+}
+
+/// A name impossible for a file.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[error("{:?} can't be the name of a file", String::from_utf8_lossy(name))]
+pub struct UnsafeName {
+    /// The refused name.
+    pub name: Bytes,
+}
+
+/// Whether a file of a POSIX system can have the name: not empty, not `.` or `..`, without `/` and NUL.
+///
+/// IPFS allows any bytes as a name. Ask before a name from outside becomes part of a path on disk.
+///
+/// ```
+/// use blockraft_files::dag::entry::is_safe_name;
+///
+/// assert!(is_safe_name(b"notes.txt"));
+/// assert!(!is_safe_name(b"../../etc/passwd"));
+/// ```
+#[must_use]
+pub fn is_safe_name(name: &[u8]) -> bool {
+    !matches!(name, b"" | b"." | b"..") && !name.iter().any(|byte| matches!(byte, b'/' | 0))
+}

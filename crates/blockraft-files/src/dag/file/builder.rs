@@ -1,0 +1,216 @@
+//! Blocks of a file, from bytes in pieces of any size.
+
+use std::{iter, mem};
+
+use blockraft_blocks::{Block, Cid, Codec};
+use bytes::Bytes;
+
+use crate::dag::chunker::Cutter;
+use crate::dag::entry::Entry;
+use crate::dag::file::tree::{Child, Tree};
+use crate::dag::metadata::Metadata;
+use crate::dag::profile::{Leaves, NamedBlock, Profile};
+use crate::dag::recipe::{Layout, Recipe};
+use crate::dag::unixfs::{UnixFs, UnixFsKind};
+
+/// Makes the blocks of a file while the bytes arrive.
+///
+/// Children come before their parents. Memory holds a batch of chunks, and the links of an unfinished node per level of
+/// the tree.
+///
+/// ```
+/// use blockraft_files::dag::file::FileBuilder;
+/// use blockraft_files::dag::profile::Profile;
+///
+/// let mut builder = FileBuilder::new(Profile::default());
+/// let mut blocks = builder.push("hello ");
+/// blocks.extend(builder.push("world"));
+/// let file = builder.finish();
+/// blocks.extend(file.blocks);
+/// assert_eq!(blocks.len(), 1);
+/// assert_eq!(file.cid.to_string(), "bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e");
+/// ```
+#[derive(Clone, Debug)]
+pub struct FileBuilder {
+    recipe: Recipe,
+    metadata: Metadata,
+    chunks_per_batch: usize,
+    cutter: Cutter,
+    /// Whole chunks without a hash.
+    batch: Vec<Bytes>,
+    tree: Tree,
+}
+
+/// The last blocks of a file, and the root's CID.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BuiltFile {
+    /// The remaining blocks, the root last, without inlined blocks.
+    pub blocks: Vec<NamedBlock>,
+    /// The root.
+    pub cid: Cid,
+    /// Bytes of the file.
+    pub file_size: u64,
+    /// Bytes of all blocks, with repeated blocks counted again: the size in a directory's link.
+    pub total_size: u64,
+}
+
+/// Chunks from [`FileBuilder::cut`], which any thread can hash.
+#[derive(Clone, Debug)]
+pub struct ChunkBatch {
+    recipe: Recipe,
+    chunks: Vec<Bytes>,
+}
+
+/// Hashed chunks, for [`FileBuilder::append`].
+#[derive(Clone, Debug)]
+pub struct LeafBatch {
+    codec: Codec,
+    /// Each leaf with the length of its chunk.
+    leaves: Vec<(usize, Block)>,
+}
+
+impl FileBuilder {
+    /// A builder for a file.
+    #[must_use]
+    pub const fn new(profile: Profile) -> Self {
+        Self::with_recipe(Recipe::new(profile))
+    }
+
+    /// A builder for a file, with further choices.
+    #[must_use]
+    pub const fn with_recipe(recipe: Recipe) -> Self {
+        let cutter = Cutter::new(recipe.chunker, recipe.profile.chunk_bytes);
+        Self { recipe, metadata: Metadata::NONE, chunks_per_batch: 1, cutter, batch: Vec::new(), tree: Tree::new() }
+    }
+
+    /// Stores a mode and a time in the root, which is then a dag-pb node even under raw leaves. As in Kubo, the mode 0 is
+    /// left out. Call it before the first `push`.
+    #[must_use]
+    pub fn with_metadata(mut self, metadata: Metadata) -> Self {
+        self.metadata = Metadata::new(metadata.mode.filter(|mode| *mode != 0), metadata.modified);
+        self
+    }
+
+    /// Hashes `chunks` at a time. From 8 on hashing is much faster, since processors hash several blocks side by side.
+    /// Memory grows by as many chunks.
+    #[must_use]
+    pub fn with_batches_of(mut self, chunks: usize) -> Self {
+        self.chunks_per_batch = chunks;
+        self
+    }
+
+    /// Takes the next bytes of the file, and returns the blocks finished so far.
+    ///
+    /// Whole chunks of a fixed length inside of `piece` are not copied: the blocks share the memory of `piece`.
+    pub fn push(&mut self, piece: impl Into<Bytes>) -> Vec<NamedBlock> {
+        let mut piece = piece.into();
+        let mut blocks = Vec::new();
+        while let Some(batch) = self.next_batch(&mut piece) {
+            blocks.extend(self.append(batch.hash()));
+        }
+        blocks
+    }
+
+    /// As [`push`](Self::push), but returns the full batches unhashed, so that several threads can hash them.
+    ///
+    /// [Append](Self::append) all batches in the order in which they were cut, before the next `push` or
+    /// [`finish`](Self::finish). Otherwise the result is a different file.
+    #[must_use]
+    pub fn cut(&mut self, piece: impl Into<Bytes>) -> Vec<ChunkBatch> {
+        let mut piece = piece.into();
+        iter::from_fn(|| self.next_batch(&mut piece)).collect()
+    }
+
+    /// Takes the next leaves of the file, and returns the blocks finished so far.
+    pub fn append(&mut self, batch: LeafBatch) -> Vec<NamedBlock> {
+        let mut blocks = Vec::new();
+        for (size, block) in batch.leaves {
+            self.tree.add(&self.recipe, self.recipe.name(batch.codec, block), size as u64, &mut blocks);
+        }
+        if self.metadata.is_empty() {
+            self.tree.finish_full_nodes(&self.recipe, &mut blocks);
+        }
+        blocks
+    }
+
+    /// Ends the file. A file without bytes is a single block.
+    #[must_use]
+    pub fn finish(mut self) -> BuiltFile {
+        let mut blocks = Vec::new();
+        let rest = self.cutter.rest();
+        let needs_leaf = self.recipe.layout == Layout::Balanced && self.tree.is_empty() && self.batch.is_empty();
+        if !rest.is_empty() || needs_leaf {
+            self.batch.push(rest);
+        }
+        let Child { cid, file_size, total_size } = if self.may_be_root_with_metadata() {
+            let chunk = self.batch.pop().unwrap_or_default();
+            let file_size = chunk.len() as u64;
+            let named = self.recipe.name_node(wrapped_leaf(chunk, Layout::Balanced, self.metadata));
+            Child::leaf(named, file_size, &mut blocks)
+        } else {
+            let last = self.take_batch().hash();
+            blocks = self.append(last);
+            self.tree.finish(&self.recipe, self.metadata, &mut blocks)
+        };
+        BuiltFile { blocks, cid, file_size, total_size }
+    }
+
+    /// Whether the file is a single chunk so far, whose leaf would get the metadata.
+    fn may_be_root_with_metadata(&self) -> bool {
+        let is_alone = self.batch.len() == 1 && self.tree.is_empty();
+        is_alone && self.recipe.layout == Layout::Balanced && !self.metadata.is_empty()
+    }
+
+    fn next_batch(&mut self, piece: &mut Bytes) -> Option<ChunkBatch> {
+        loop {
+            self.batch.push(self.cutter.next(piece)?);
+            if self.batch.len() >= self.chunks_per_batch && !self.may_be_root_with_metadata() {
+                return Some(self.take_batch());
+            }
+        }
+    }
+
+    fn take_batch(&mut self) -> ChunkBatch {
+        ChunkBatch { recipe: self.recipe, chunks: mem::take(&mut self.batch) }
+    }
+}
+
+impl ChunkBatch {
+    /// The total length of the chunks.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        self.chunks.iter().map(Bytes::len).sum()
+    }
+
+    /// Encodes the chunks as leaves, and hashes them together.
+    #[must_use]
+    pub fn hash(self) -> LeafBatch {
+        let Self { recipe, chunks } = self;
+        let sizes: Vec<usize> = chunks.iter().map(Bytes::len).collect();
+        let wrap = |chunk| wrapped_leaf(chunk, recipe.layout, Metadata::NONE).into();
+        let (codec, bodies) = match recipe.profile.leaves {
+            Leaves::Raw => (Codec::RAW, chunks),
+            Leaves::DagPb => (Codec::DAG_PB, chunks.into_iter().map(wrap).collect()),
+        };
+        LeafBatch { codec, leaves: sizes.into_iter().zip(Block::hash_many(recipe.hash, bodies)).collect() }
+    }
+}
+
+impl BuiltFile {
+    /// The entry for a directory above.
+    #[must_use]
+    pub fn into_entry(self, name: impl Into<Bytes>) -> Entry {
+        Entry { name: name.into(), cid: self.cid, total_size: self.total_size }
+    }
+}
+
+/// A dag-pb leaf as written by kubo: of the kind `Raw` only in a trickle tree, and without data when empty.
+fn wrapped_leaf(chunk: Bytes, layout: Layout, metadata: Metadata) -> Vec<u8> {
+    let kind = match layout {
+        Layout::Balanced => UnixFsKind::File,
+        Layout::Trickle => UnixFsKind::Raw,
+    };
+    let file_size = Some(chunk.len() as u64);
+    let data = Some(chunk).filter(|chunk| !chunk.is_empty());
+    metadata.onto(UnixFs { data, file_size, ..UnixFs::new(kind) }).encode_as_leaf()
+}

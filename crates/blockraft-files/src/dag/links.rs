@@ -1,0 +1,184 @@
+//! Links of a block, read by its codec.
+
+use std::collections::BTreeSet;
+
+use blockraft_blocks::cid::ParseCidError;
+use blockraft_blocks::{Cid, CidTarget, Codec};
+use thiserror::Error;
+
+use crate::dag::dag_pb::{DecodePbError, PbNode};
+use crate::dag::foreign::{ForeignCid, Target};
+use crate::dag::value::{DecodeValueError, Event, Events};
+use crate::dag::{dag_cbor, dag_jose, dag_json};
+
+/// How much one block may link to. Repeated links count once.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LinksLimits {
+    /// The most links.
+    pub links_max: usize,
+    /// The most bytes that the names of all linked blocks take.
+    pub bytes_max: usize,
+}
+
+/// A block without readable links.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum LinksError {
+    /// The place of links is unknown for the codec.
+    #[error("a block of codec {codec} can't be pinned recursively: its links are unknown; pin the block directly")]
+    UnknownCodec {
+        /// The codec.
+        codec: Codec,
+    },
+    /// Not a dag-pb node.
+    #[error("the block is no valid dag-pb")]
+    DagPb(#[source] DecodePbError),
+    /// Not a dag-cbor value.
+    #[error("the block is no valid dag-cbor")]
+    DagCbor(#[source] DecodeValueError),
+    /// Not a dag-json value.
+    #[error("the block is no valid dag-json")]
+    DagJson(#[source] DecodeValueError),
+    /// A link to a block that no store can hold.
+    #[error("the block links to {cid}, which can't be verified here; pin the block directly")]
+    Foreign {
+        /// The linked block.
+        cid: ForeignCid,
+        /// Why.
+        source: ParseCidError,
+    },
+    /// More links than allowed.
+    #[error("the block links to more than {links_max} others")]
+    TooMany {
+        /// The limit.
+        links_max: usize,
+    },
+    /// Links with longer names than allowed.
+    #[error("the CIDs of the linked blocks take more than {bytes_max} bytes")]
+    TooLong {
+        /// The limit.
+        bytes_max: usize,
+    },
+    /// A dag-jose block that is no dag-cbor value.
+    #[error("the block is no valid dag-jose")]
+    DagJose(#[source] DecodeValueError),
+}
+
+/// Reads all links of a block, in the order of the block, repeated ones included.
+///
+/// Blocks of codec raw, cbor and json have no links. In dag-cbor and dag-json blocks, links are read where a value may
+/// stand, and old byte forms are accepted as [`dag_cbor`] tells. Names that a map has twice aren't looked for, and
+/// text needn't be valid UTF-8. A dag-jose block is read as dag-cbor, and also links to its payload if that is a CID.
+///
+/// ```
+/// use blockraft_blocks::Codec;
+/// use blockraft_files::dag::links::{LinksLimits, links};
+///
+/// let block = br#"{"photo": {"/": "bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e"}}"#;
+/// let photo = "bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e".parse()?;
+/// assert_eq!(links(Codec::DAG_JSON, block, LinksLimits::default())?, [photo]);
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+///
+/// # Errors
+///
+/// [`LinksError`] for an unknown codec, bytes that aren't of the codec, and links over the limits.
+pub fn links(codec: Codec, bytes: &[u8], limits: LinksLimits) -> Result<Vec<Cid>, LinksError> {
+    let mut found = Found { links: Vec::new(), seen: BTreeSet::new(), bytes: 0, limits };
+    match codec {
+        Codec::RAW | Codec::CBOR | Codec::JSON => {}
+        Codec::DAG_PB => {
+            for link in PbNode::decode(bytes).map_err(LinksError::DagPb)?.links {
+                found.push(link.cid)?;
+            }
+        }
+        Codec::DAG_CBOR => found.push_all(dag_cbor::Reader::of_links(bytes), LinksError::DagCbor)?,
+        Codec::DAG_JSON => found.push_all(dag_json::Reader::of_links(bytes), LinksError::DagJson)?,
+        dag_jose::CODEC => found.push_all(dag_jose::LinkReader::new(bytes), LinksError::DagJose)?,
+        codec => return Err(LinksError::UnknownCodec { codec }),
+    }
+    Ok(found.links)
+}
+
+/// Replaces identity CIDs by the stored blocks that they lead to, and keeps the order.
+///
+/// # Errors
+///
+/// [`LinksError`] for an identity CID whose links can't be read, as for a stored block with the same bytes.
+pub fn stored(mut cids: Vec<Cid>, limits: LinksLimits) -> Result<Vec<Cid>, LinksError> {
+    let mut found = Vec::new();
+    cids.reverse();
+    // The links inside an identity CID are together shorter than the CID, which bounds the work.
+    while let Some(cid) = cids.pop() {
+        match cid.target() {
+            CidTarget::Stored(_) => found.push(cid),
+            CidTarget::Inline(inside) => cids.extend(links(cid.codec(), inside, limits)?.into_iter().rev()),
+        }
+    }
+    Ok(found)
+}
+
+struct Found {
+    links: Vec<Cid>,
+    seen: BTreeSet<(Codec, CidTarget)>,
+    bytes: usize,
+    limits: LinksLimits,
+}
+
+impl Found {
+    fn push_all<'a>(
+        &mut self,
+        mut events: impl Events<'a>,
+        invalid: fn(DecodeValueError) -> LinksError,
+    ) -> Result<(), LinksError> {
+        while let Some(event) = events.next_event().map_err(invalid)? {
+            match event {
+                Event::Link(Target::Known(cid)) => self.push(cid)?,
+                Event::Link(Target::Foreign { cid, refusal }) => {
+                    return Err(LinksError::Foreign { cid, source: refusal });
+                }
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    fn push(&mut self, cid: Cid) -> Result<(), LinksError> {
+        if self.seen.insert((cid.codec(), cid.target().clone())) {
+            let LinksLimits { links_max, bytes_max } = self.limits;
+            self.bytes += name_bytes(&cid);
+            if links_max < self.seen.len() {
+                return Err(LinksError::TooMany { links_max });
+            }
+            if bytes_max < self.bytes {
+                return Err(LinksError::TooLong { bytes_max });
+            }
+        }
+        self.links.push(cid);
+        Ok(())
+    }
+}
+
+/// The bytes of a link in a record: a length, the codec as a varint, and the multihash or the inline bytes.
+fn name_bytes(cid: &Cid) -> usize {
+    let target = match cid.target() {
+        CidTarget::Stored(multihash) => multihash.as_bytes().len(),
+        CidTarget::Inline(bytes) => bytes.len(),
+    };
+    1 + unsigned_varint::encode::u64(cid.codec().0, &mut unsigned_varint::encode::u64_buffer()).len() + target
+}
+
+impl LinksLimits {
+    /// Only the length of the block limits its links.
+    pub const NONE: Self = Self { links_max: usize::MAX, bytes_max: usize::MAX };
+
+    /// The most that a cluster records of a block: enough for any block of up to 4 MiB.
+    pub const WIDE: Self = Self { links_max: 1 << 20, bytes_max: (4 * 1024 - 64) * 1024 };
+}
+
+impl Default for LinksLimits {
+    /// 10,000 links and 512 KiB.
+    fn default() -> Self {
+        Self { links_max: 10_000, bytes_max: 512 * 1024 }
+    }
+}

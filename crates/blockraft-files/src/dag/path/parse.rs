@@ -1,0 +1,168 @@
+//! The spellings of a path: `/ipfs/CID/a`, `CID/a`, `ipfs://CID/a`, and addresses of gateways.
+
+use core::fmt;
+use core::str::FromStr;
+
+use blockraft_blocks::Cid;
+use blockraft_blocks::cid::ParseCidError;
+use bytes::Bytes;
+use thiserror::Error;
+
+/// A root and the names below.
+///
+/// Addresses (`ipfs://`, `https://`) have percent-encoded names, and end in front of `?` or `#`. In other spellings `%`,
+/// `?` and `#` are characters of a name.
+///
+/// ```
+/// use blockraft_files::dag::path::ContentPath;
+///
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// let cid = "bafybeiczsscdsbs7ffqz55asqdf3smv6klcw3gofszvwlyarci47bgf354";
+/// let path: ContentPath = format!("https://{cid}.ipfs.example.org/my%20notes/may.txt?download").parse()?;
+/// assert_eq!(path.to_string(), format!("/ipfs/{cid}/my notes/may.txt"));
+/// # Ok(())
+/// # }
+/// ```
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ContentPath {
+    /// The root.
+    pub root: Cid,
+    /// The names, never empty, `.` or `..`.
+    pub names: Vec<Bytes>,
+}
+
+/// A text without a path to content.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum ParsePathError {
+    /// Neither a CID nor a known form of path or address.
+    #[error("neither /ipfs/CID/…, CID/…, ipfs://CID/… nor the address of a gateway")]
+    Form,
+    /// A mutable name (IPNS, DNSLink). Only a network can tell its content.
+    #[error("mutable names (/ipns/…) are not supported")]
+    Mutable,
+    /// The root is no CID.
+    #[error("{text:?} is no CID")]
+    Cid {
+        /// The text in place of the CID.
+        text: String,
+        /// The fault.
+        source: ParseCidError,
+    },
+    /// A `%` without two hexadecimal digits behind.
+    #[error("bad percent-encoding in {path:?}")]
+    Percent {
+        /// The path below the root.
+        path: String,
+    },
+    /// More `..` than names in front.
+    #[error("the path leads above its root")]
+    AboveRoot,
+    /// A name with a zero byte.
+    #[error("zero byte in a name")]
+    Nul,
+}
+
+/// The way names are written.
+#[derive(Clone, Copy)]
+enum Writing {
+    Plain,
+    Percent,
+}
+
+impl FromStr for ContentPath {
+    type Err = ParsePathError;
+
+    fn from_str(text: &str) -> Result<Self, ParsePathError> {
+        let Some((scheme, address)) = text.split_once("://") else {
+            let below_root = if text.starts_with('/') { below_namespace(text)? } else { text };
+            return from_root(below_root, Writing::Plain);
+        };
+        let address = address.split(['?', '#']).next().unwrap_or_default();
+        if scheme.eq_ignore_ascii_case("ipfs") {
+            return from_root(address, Writing::Percent);
+        }
+        if scheme.eq_ignore_ascii_case("ipns") {
+            return Err(ParsePathError::Mutable);
+        }
+        if !scheme.eq_ignore_ascii_case("http") && !scheme.eq_ignore_ascii_case("https") {
+            return Err(ParsePathError::Form);
+        }
+        let (host, path) = address.find('/').and_then(|slash| address.split_at_checked(slash)).unwrap_or((address, ""));
+        let mut labels = host.split('.');
+        match (labels.next(), labels.next()) {
+            // Browsers write hosts in lower case, as CIDs in base32 are.
+            (Some(cid), Some(space)) if space.eq_ignore_ascii_case("ipfs") => {
+                match root(&cid.to_ascii_lowercase()) {
+                    Ok(root) => Ok(Self { root, names: names(path, Writing::Percent)? }),
+                    // A host such as `gateway.ipfs.io` has the root in the path.
+                    Err(_) if path.starts_with("/ipfs/") || path.starts_with("/ipns/") => {
+                        from_root(below_namespace(path)?, Writing::Percent)
+                    }
+                    Err(error) => Err(error),
+                }
+            }
+            (_, Some(space)) if space.eq_ignore_ascii_case("ipns") => Err(ParsePathError::Mutable),
+            _ => from_root(below_namespace(path)?, Writing::Percent),
+        }
+    }
+}
+
+impl fmt::Display for ContentPath {
+    /// Writes `/ipfs/CID/…`, without percent-encoding.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "/ipfs/{}", self.root)?;
+        self.names.iter().try_for_each(|name| write!(f, "/{}", String::from_utf8_lossy(name)))
+    }
+}
+
+fn below_namespace(path: &str) -> Result<&str, ParsePathError> {
+    match path.strip_prefix("/ipfs/") {
+        Some(below) => Ok(below),
+        None if path.starts_with("/ipns/") => Err(ParsePathError::Mutable),
+        None => Err(ParsePathError::Form),
+    }
+}
+
+fn from_root(path: &str, writing: Writing) -> Result<ContentPath, ParsePathError> {
+    let (first, rest) = path.split_once('/').unwrap_or((path, ""));
+    Ok(ContentPath { root: root(first)?, names: names(rest, writing)? })
+}
+
+fn root(text: &str) -> Result<Cid, ParsePathError> {
+    text.parse().map_err(|source| ParsePathError::Cid { text: text.to_owned(), source })
+}
+
+/// Splits a path. Empty names and `.` stand for the same place, `..` for the place above.
+///
+/// The whole path is decoded first, as in gateways: an encoded slash divides names.
+fn names(path: &str, writing: Writing) -> Result<Vec<Bytes>, ParsePathError> {
+    let bytes = match writing {
+        Writing::Plain => path.as_bytes().to_vec(),
+        Writing::Percent => decoded(path).ok_or_else(|| ParsePathError::Percent { path: path.to_owned() })?,
+    };
+    let mut names = Vec::new();
+    for name in bytes.split(|byte| *byte == b'/') {
+        match name {
+            b"" | b"." => {}
+            b".." => drop(names.pop().ok_or(ParsePathError::AboveRoot)?),
+            name if name.contains(&0) => return Err(ParsePathError::Nul),
+            name => names.push(Bytes::copy_from_slice(name)),
+        }
+    }
+    Ok(names)
+}
+
+/// Replaces `%41` by `A`.
+fn decoded(path: &str) -> Option<Vec<u8>> {
+    let digit = |byte: u8| char::from(byte).to_digit(16);
+    let mut decoded = Vec::with_capacity(path.len());
+    let mut bytes = path.bytes();
+    while let Some(byte) = bytes.next() {
+        decoded.push(match byte {
+            b'%' => (digit(bytes.next()?)? * 16 + digit(bytes.next()?)?) as u8,
+            other => other,
+        });
+    }
+    Some(decoded)
+}

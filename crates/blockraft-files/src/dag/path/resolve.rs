@@ -1,0 +1,124 @@
+//! The walk along a path, step by step.
+
+use std::vec;
+
+use blockraft_blocks::{Block, Cid, Codec};
+use bytes::Bytes;
+use thiserror::Error;
+
+use crate::dag::directory::{Lookup, ReadDirectoryError};
+use crate::dag::path::parse::ContentPath;
+use crate::dag::step::Step;
+
+/// Follows a path to the CID behind the last name.
+///
+/// Symlinks are not followed, as in kubo.
+///
+/// ```
+/// use blockraft_files::dag::directory::DirectoryBuilder;
+/// use blockraft_files::dag::path::{ContentPath, Resolver};
+/// use blockraft_files::dag::profile::Profile;
+/// use blockraft_files::dag::step::Step;
+///
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// let empty = DirectoryBuilder::new(Profile::default()).finish()?;
+/// let mut parent = DirectoryBuilder::new(Profile::default());
+/// parent.add(empty.clone().into_entry("a folder"))?;
+/// let parent = parent.finish()?;
+///
+/// let path: ContentPath = format!("/ipfs/{}/a folder", parent.cid).parse()?;
+/// let mut resolver = Resolver::new(path);
+/// assert_eq!(resolver.step()?, Step::Need(vec![parent.cid]));
+/// resolver.give(&parent.blocks[0].block);
+/// assert_eq!(resolver.step()?, Step::Ready(empty.cid));
+/// # Ok(())
+/// # }
+/// ```
+#[derive(Clone, Debug)]
+pub struct Resolver {
+    cid: Cid,
+    names: vec::IntoIter<Bytes>,
+    /// The search for a name in `cid`.
+    current: Option<(Bytes, Lookup)>,
+}
+
+/// A path to nowhere.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum ResolveError {
+    /// A directory without the name.
+    #[error("no {:?} in {directory}", String::from_utf8_lossy(name))]
+    Absent {
+        /// The directory.
+        directory: Box<Cid>,
+        /// The missing name.
+        name: Bytes,
+    },
+    /// A name below a file, or below a damaged directory.
+    #[error("can't look for {:?}", String::from_utf8_lossy(name))]
+    Directory {
+        /// The name.
+        name: Bytes,
+        /// The fault.
+        source: Box<ReadDirectoryError>,
+    },
+    /// A name below a block of another codec, such as dag-cbor.
+    #[error("can't look for {:?} in {cid}: no paths through {}", String::from_utf8_lossy(name), cid.codec())]
+    Codec {
+        /// The block.
+        cid: Box<Cid>,
+        /// The name.
+        name: Bytes,
+    },
+}
+
+impl Resolver {
+    /// Starts at the root of `path`.
+    #[must_use]
+    pub fn new(path: ContentPath) -> Self {
+        Self { cid: path.root, names: path.names.into_iter(), current: None }
+    }
+
+    /// Takes a block. A block without a request by the last [`step`](Self::step) is ignored.
+    pub fn give(&mut self, block: &Block) {
+        if let Some((_, lookup)) = &mut self.current {
+            lookup.give(block);
+        }
+    }
+
+    /// The CID at the end of the path, or the next block on the way.
+    ///
+    /// # Errors
+    ///
+    /// [`ResolveError`] with the name in question.
+    pub fn step(&mut self) -> Result<Step<Cid>, ResolveError> {
+        loop {
+            let (name, mut lookup) = match self.current.take() {
+                Some(current) => current,
+                None => match self.names.next() {
+                    Some(name) => (name.clone(), self.begin(name)?),
+                    None => return Ok(Step::Ready(self.cid.clone())),
+                },
+            };
+            match lookup.step() {
+                Ok(Step::Need(cids)) => {
+                    self.current = Some((name, lookup));
+                    return Ok(Step::Need(cids));
+                }
+                Ok(Step::Ready(Some(entry))) => self.cid = entry.cid,
+                Ok(Step::Ready(None)) => {
+                    return Err(ResolveError::Absent { directory: Box::new(self.cid.clone()), name });
+                }
+                Err(source) => return Err(ResolveError::Directory { name, source: Box::new(source) }),
+            }
+        }
+    }
+
+    /// Starts the search for a name by the codec of the block.
+    fn begin(&self, name: Bytes) -> Result<Lookup, ResolveError> {
+        match self.cid.codec() {
+            Codec::DAG_PB => Ok(Lookup::new(self.cid.clone(), name)),
+            _ => Err(ResolveError::Codec { cid: Box::new(self.cid.clone()), name }),
+        }
+    }
+}

@@ -1,0 +1,99 @@
+//! Profiles: the choices behind a CID, beside the bytes themselves.
+
+use blockraft_blocks::cid::CidVersion;
+use blockraft_blocks::{Block, Cid};
+
+/// The choices behind the CIDs of files and directories. Equal content has equal CIDs only under equal choices.
+///
+/// The hash function is sha2-256, and a sharded directory has 256 buckets per block. A [`Recipe`](crate::dag::recipe::Recipe)
+/// has further choices.
+///
+/// ```
+/// use blockraft_files::dag::profile::Profile;
+///
+/// let profile = Profile { chunk_bytes: 1024, ..Profile::default() };
+/// assert_eq!(profile.links_per_node, 174);
+/// ```
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Profile {
+    /// Version of the CIDs of dag-pb blocks. Raw blocks always have a CIDv1.
+    pub cid_version: CidVersion,
+    /// Bytes of a file in a leaf; 0 counts as 1.
+    pub chunk_bytes: usize,
+    /// Most links in a node of a file; less than 2 counts as 2.
+    pub links_per_node: usize,
+    /// Form of the leaves.
+    pub leaves: Leaves,
+    /// Measure of a directory, for the decision to shard.
+    pub directory_measure: DirectoryMeasure,
+    /// Largest directory in a single block, in bytes by `directory_measure`.
+    pub directory_bytes_max: usize,
+}
+
+/// The form of a file's leaves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Leaves {
+    /// Blocks with the file's bytes alone.
+    Raw,
+    /// dag-pb nodes around the file's bytes.
+    DagPb,
+}
+
+/// The measure of a directory's size.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum DirectoryMeasure {
+    /// Bytes of all names and CIDs.
+    NamesAndCids,
+    /// Bytes of the block.
+    Block,
+}
+
+/// A finished block with a CID.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NamedBlock {
+    /// The CID, with the codec.
+    pub cid: Cid,
+    /// The block.
+    pub block: Block,
+}
+
+impl NamedBlock {
+    /// Appends the block to `blocks`, unless it is inlined in its CID. Returns the CID.
+    pub(crate) fn put_into(self, blocks: &mut Vec<Self>) -> Cid {
+        let cid = self.cid.clone();
+        if cid.multihash().is_some() {
+            blocks.push(self);
+        }
+        cid
+    }
+}
+
+impl Profile {
+    /// `ipfs add --cid-version=1`: chunks of 256 KiB, 174 links, raw leaves.
+    pub const KUBO_CID_V1: Self = Self {
+        cid_version: CidVersion::V1,
+        chunk_bytes: 256 << 10,
+        links_per_node: 174,
+        leaves: Leaves::Raw,
+        directory_measure: DirectoryMeasure::NamesAndCids,
+        directory_bytes_max: 256 << 10,
+    };
+
+    /// `unixfs-v1-2025` of IPIP-499: chunks of 1 MiB, 1,024 links, raw leaves.
+    pub const UNIXFS_V1_2025: Self = Self {
+        chunk_bytes: 1 << 20,
+        links_per_node: 1024,
+        directory_measure: DirectoryMeasure::Block,
+        ..Self::KUBO_CID_V1
+    };
+
+    /// `unixfs-v0-2015` of IPIP-499, the default of `ipfs add` for CIDs with `Qm…`.
+    pub const UNIXFS_V0_2015: Self = Self { cid_version: CidVersion::V0, leaves: Leaves::DagPb, ..Self::KUBO_CID_V1 };
+}
+
+impl Default for Profile {
+    /// [`KUBO_CID_V1`](Self::KUBO_CID_V1).
+    fn default() -> Self {
+        Self::KUBO_CID_V1
+    }
+}

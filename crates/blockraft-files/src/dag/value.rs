@@ -1,0 +1,343 @@
+//! IPLD values: what dag-cbor and dag-json blocks hold, with path steps through maps and lists.
+
+use std::borrow::Cow;
+
+use blockraft_blocks::Cid;
+use blockraft_blocks::cid::ParseCidError;
+use thiserror::Error;
+
+use crate::dag::foreign::{ForeignCid, Target};
+
+/// A value of the IPLD data model.
+///
+/// ```
+/// use blockraft_files::dag::{dag_cbor, dag_json};
+///
+/// let value = dag_json::decode(br#"{"names": ["Ada", "Grace"], "born": 1815}"#)?;
+/// assert_eq!(value.step("names").and_then(|names| names.step("1")).and_then(|name| name.as_text()), Some("Grace"));
+///
+/// // The same value, as dag-cbor and back. Keys come out in the order of the codec.
+/// let cbor = dag_cbor::encode(&value)?;
+/// assert_eq!(dag_json::encode(&dag_cbor::decode(&cbor)?)?, br#"{"born":1815,"names":["Ada","Grace"]}"#);
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+#[derive(Clone, Debug, PartialEq)]
+pub enum Value {
+    /// Nothing.
+    Null,
+    /// True or false.
+    Bool(bool),
+    /// A whole number. Codecs take -2^64 to 2^64 - 1.
+    Integer(i128),
+    /// Any other number. Codecs take finite numbers only.
+    Float(f64),
+    /// UTF-8 text.
+    Text(String),
+    /// Bytes.
+    Bytes(Vec<u8>),
+    /// Values by position.
+    List(Vec<Self>),
+    /// Values by name.
+    Map(Map),
+    /// A link to a block.
+    Link(Box<Cid>),
+    /// A link to a block that can't be verified here.
+    ForeignLink(ForeignCid),
+}
+
+/// Values by name, ordered by the bytes of the names. No name occurs twice.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Map {
+    // Sorted by name: a vector takes a fraction of a tree's memory for the small maps that blocks consist of.
+    entries: Vec<(String, Value)>,
+}
+
+/// Where a path through one value ended.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Resolved<'v, 's> {
+    /// The last value: a link if steps remain.
+    pub value: &'v Value,
+    /// Steps that belong to the linked block.
+    pub rest: &'s [&'s str],
+}
+
+/// A path step without a value behind it.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[error("no {step:?} after {taken} steps of the path")]
+pub struct NoSuchStep {
+    /// The missing name or index.
+    pub step: String,
+    /// The number of steps before.
+    pub taken: usize,
+}
+
+/// Bytes that are no value of the codec. `at` is the byte offset in the block.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum DecodeValueError {
+    /// The block ends inside of a value.
+    #[error("the block ends at byte {at}, inside of a value")]
+    Truncated {
+        /// The offset of the end.
+        at: usize,
+    },
+    /// Something else than the codec's grammar asks for.
+    #[error("byte {at}: expected {expected}")]
+    Unexpected {
+        /// The offset.
+        at: usize,
+        /// What the grammar asks for.
+        expected: &'static str,
+    },
+    /// A form that the surrounding format has, and IPLD hasn't.
+    #[error("byte {at}: {found} can't be part of an IPLD value")]
+    Forbidden {
+        /// The offset.
+        at: usize,
+        /// The form's name.
+        found: &'static str,
+    },
+    /// Text that isn't UTF-8.
+    #[error("byte {at}: the text isn't UTF-8")]
+    Text {
+        /// The offset.
+        at: usize,
+    },
+    /// A link with a refused CID.
+    #[error("byte {at}: the link's CID is refused")]
+    Link {
+        /// The offset.
+        at: usize,
+        /// Why.
+        source: ParseCidError,
+    },
+    /// More than [`DEPTH_MAX`] lists and maps inside of each other.
+    #[error("byte {at}: more than {DEPTH_MAX} lists and maps inside of each other")]
+    TooDeep {
+        /// The offset.
+        at: usize,
+    },
+    /// More than [`ITEMS_MAX`] values.
+    #[error("byte {at}: more than {ITEMS_MAX} values in a block; read the block as bytes")]
+    TooMany {
+        /// The offset.
+        at: usize,
+    },
+    /// A name that a map has already.
+    #[error("a map has the name {name:?} twice")]
+    RepeatedName {
+        /// The name.
+        name: String,
+    },
+    /// Bytes behind the value.
+    #[error("byte {at}: the value ended, and more bytes follow")]
+    Trailing {
+        /// The offset of the first surplus byte.
+        at: usize,
+    },
+}
+
+/// A value that the codec has no form for.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum EncodeValueError {
+    /// Not a number, or infinite.
+    #[error("NaN and infinite numbers have no form in IPLD")]
+    NotFinite,
+    /// A whole number outside of -2^64 to 2^64 - 1.
+    #[error("the whole number {number} is outside of -2^64 to 2^64 - 1")]
+    IntegerRange {
+        /// The number.
+        number: i128,
+    },
+    /// A map that reads as a link or as bytes in dag-json.
+    #[error("dag-json reserves maps that begin with the name \"/\" for links and bytes; rename the entry")]
+    Reserved,
+}
+
+impl Value {
+    /// The value behind a path step: a map's name, or a list's index in decimal digits.
+    #[must_use]
+    pub fn step(&self, step: &str) -> Option<&Self> {
+        match self {
+            Self::Map(map) => map.get(step),
+            Self::List(list) => list.get(index(step)?),
+            Self::Null
+            | Self::Bool(_)
+            | Self::Integer(_)
+            | Self::Float(_)
+            | Self::Text(_)
+            | Self::Bytes(_)
+            | Self::Link(_)
+            | Self::ForeignLink(_) => None,
+        }
+    }
+
+    /// Follows `steps` to their end, or to a link: the remaining steps belong to the linked block.
+    ///
+    /// # Errors
+    ///
+    /// [`NoSuchStep`] if a name or index is missing.
+    pub fn resolve<'v, 's>(&'v self, steps: &'s [&'s str]) -> Result<Resolved<'v, 's>, NoSuchStep> {
+        let (mut value, mut rest) = (self, steps);
+        while let Some((step, behind)) = rest.split_first() {
+            if matches!(value, Self::Link(_) | Self::ForeignLink(_)) {
+                break;
+            }
+            let missing = || NoSuchStep { step: (*step).to_owned(), taken: steps.len() - rest.len() };
+            value = value.step(step).ok_or_else(missing)?;
+            rest = behind;
+        }
+        Ok(Resolved { value, rest })
+    }
+
+    /// The text, if the value is one.
+    #[must_use]
+    pub fn as_text(&self) -> Option<&str> {
+        match self {
+            Self::Text(text) => Some(text),
+            _ => None,
+        }
+    }
+
+    /// The linked CID, if the value is a link.
+    #[must_use]
+    pub fn as_link(&self) -> Option<&Cid> {
+        match self {
+            Self::Link(cid) => Some(cid),
+            _ => None,
+        }
+    }
+}
+
+impl From<Cid> for Value {
+    fn from(cid: Cid) -> Self {
+        Self::Link(Box::new(cid))
+    }
+}
+
+impl Map {
+    /// A map of `entries`, in any order.
+    ///
+    /// # Errors
+    ///
+    /// The name that occurs twice.
+    pub fn new(mut entries: Vec<(String, Value)>) -> Result<Self, String> {
+        entries.sort_by(|(a, _), (b, _)| a.cmp(b));
+        if let Some([(name, _), _]) = entries.array_windows().find(|[(a, _), (b, _)]| a == b) {
+            return Err(name.clone());
+        }
+        entries.shrink_to_fit();
+        Ok(Self { entries })
+    }
+
+    /// The value of `name`.
+    #[must_use]
+    pub fn get(&self, name: &str) -> Option<&Value> {
+        let place = self.entries.binary_search_by(|(known, _)| known.as_str().cmp(name)).ok()?;
+        self.entries.get(place).map(|(_, value)| value)
+    }
+
+    /// All entries, ordered by the bytes of the names.
+    #[must_use]
+    pub fn entries(&self) -> &[(String, Value)] {
+        &self.entries
+    }
+}
+
+/// A list index, spelled in the shortest way.
+fn index(step: &str) -> Option<usize> {
+    let is_shortest = step == "0" || !step.starts_with(['0', '+']);
+    step.parse().ok().filter(|_| is_shortest)
+}
+
+/// A piece of a value, as a codec's reader meets pieces in the block.
+#[derive(Debug)]
+pub(crate) enum Event<'a> {
+    Null,
+    Bool(bool),
+    Integer(i128),
+    Float(f64),
+    Text(Cow<'a, str>),
+    Bytes(Cow<'a, [u8]>),
+    Link(Target),
+    ListBegins,
+    MapBegins,
+    /// Followed by the value of the name.
+    Name(Cow<'a, str>),
+    /// The innermost list or map ends.
+    Ends,
+}
+
+/// A codec's reader. Neither the stack nor the memory grows with the depth of the input beyond [`DEPTH_MAX`].
+pub(crate) trait Events<'a> {
+    /// The next piece, or nothing at the end of the value and of the block.
+    fn next_event(&mut self) -> Result<Option<Event<'a>>, DecodeValueError>;
+
+    /// The offset of the next unread byte.
+    fn at(&self) -> usize;
+}
+
+/// Builds the value that `events` describe.
+pub(crate) fn build<'a>(mut events: impl Events<'a>) -> Result<Value, DecodeValueError> {
+    let mut open: Vec<Open> = Vec::new();
+    let mut items = 0;
+    let mut root = None;
+    while let Some(event) = events.next_event()? {
+        items += 1;
+        if ITEMS_MAX < items {
+            return Err(DecodeValueError::TooMany { at: events.at() });
+        }
+        let value = match event {
+            Event::Null => Value::Null,
+            Event::Bool(truth) => Value::Bool(truth),
+            Event::Integer(number) => Value::Integer(number),
+            Event::Float(number) => Value::Float(number),
+            Event::Text(text) => Value::Text(text.into_owned()),
+            Event::Bytes(bytes) => Value::Bytes(bytes.into_owned()),
+            Event::Link(Target::Known(cid)) => cid.into(),
+            Event::Link(Target::Foreign { cid, .. }) => Value::ForeignLink(cid),
+            Event::ListBegins => {
+                open.push(Open::List(Vec::new()));
+                continue;
+            }
+            Event::MapBegins => {
+                open.push(Open::Map { entries: Vec::new(), name: String::new() });
+                continue;
+            }
+            Event::Name(next) => {
+                if let Some(Open::Map { name, .. }) = open.last_mut() {
+                    *name = next.into_owned();
+                }
+                continue;
+            }
+            Event::Ends => match open.pop().expect("readers end what began, and nothing else") {
+                Open::List(mut list) => {
+                    list.shrink_to_fit();
+                    Value::List(list)
+                }
+                Open::Map { entries, .. } => {
+                    Value::Map(Map::new(entries).map_err(|name| DecodeValueError::RepeatedName { name })?)
+                }
+            },
+        };
+        match open.last_mut() {
+            Some(Open::List(list)) => list.push(value),
+            Some(Open::Map { entries, name }) => entries.push((std::mem::take(name), value)),
+            None => root = Some(value),
+        }
+    }
+    root.ok_or(DecodeValueError::Truncated { at: events.at() })
+}
+
+/// A list or map whose end is yet to come.
+enum Open {
+    List(Vec<Value>),
+    Map { entries: Vec<(String, Value)>, name: String },
+}
+
+/// The most lists and maps inside of each other that a block may have.
+pub const DEPTH_MAX: usize = 1024;
+
+/// The most values that a decoded block may have, names and ends of lists and maps included.
+pub const ITEMS_MAX: usize = 1 << 20;

@@ -1,0 +1,466 @@
+//! Walks through a graph with limits on depth, blocks, bytes and links.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use blockraft_blocks::{Block, Cid, CidTarget, Multihash};
+use thiserror::Error;
+
+use crate::dag::links::{LinksError, LinksLimits, links};
+
+/// A depth-first walk from some roots, as a value: the walk names blocks, the caller fetches blocks in any order and in
+/// parallel, and visits come out in the order of the links.
+///
+/// The order depends on roots and blocks alone, so an export gives the same CAR file every time. Identity CIDs have no block
+/// to visit; links inside of the CID's bytes are followed.
+///
+/// ```
+/// use std::collections::HashMap;
+///
+/// use blockraft_blocks::{Block, Codec, HashCode};
+/// use blockraft_files::dag::walk::{Visit, Walk, WalkOptions};
+///
+/// let leaf = Block::hash(HashCode::Sha2_256, "leaf");
+/// let node = format!(r#"{{"leaf":{{"/":"{}"}}}}"#, leaf.cid(Codec::RAW));
+/// let node = Block::hash(HashCode::Sha2_256, node);
+/// let store = HashMap::from([(*leaf.multihash(), leaf.clone()), (*node.multihash(), node.clone())]);
+///
+/// let mut walk = Walk::new([node.cid(Codec::DAG_JSON)], WalkOptions::default());
+/// let mut visited = Vec::new();
+/// while !walk.is_done() {
+///     for multihash in walk.wanted() {
+///         match store.get(&multihash) {
+///             Some(block) => walk.supply(block.clone()),
+///             None => walk.lack(multihash),
+///         }
+///     }
+///     while let Some(visit) = walk.next_visit()? {
+///         match visit {
+///             Visit::Block { block, .. } => visited.push(block),
+///             Visit::Missing { cid, .. } => panic!("no block {cid}"),
+///         }
+///     }
+/// }
+/// assert_eq!(visited, [node, leaf]);
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+#[derive(Debug)]
+pub struct Walk {
+    options: WalkOptions,
+    /// Depth-first order, the next one last.
+    pending: Vec<Pending>,
+    /// As CIDv1, unless `is_by_cid`.
+    seen: BTreeSet<Cid>,
+    is_by_cid: bool,
+    asked: BTreeMap<Multihash, Answer>,
+    /// How many of `asked` have no answer yet.
+    in_flight: usize,
+    /// The memory of blocks before their turn.
+    held_bytes: usize,
+    blocks: u64,
+    bytes: u64,
+    links: u64,
+    failed: Option<WalkError>,
+}
+
+/// Scope and bounds of a [`Walk`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct WalkOptions {
+    /// Where the walk ends.
+    pub scope: Scope,
+    /// The treatment of a second link to a block.
+    pub repeats: Repeats,
+    /// The treatment of blocks without known links.
+    pub unknown_codecs: UnknownCodecs,
+    /// Budgets. Beyond any budget the walk fails.
+    pub budgets: Budgets,
+    /// Limits on the links of each block.
+    pub links: LinksLimits,
+    /// The most blocks that the walk wants at a time.
+    pub parallel: usize,
+    /// The memory that may hold blocks before their turn. The blocks in flight come on top.
+    pub ahead_bytes: usize,
+    /// The most links that the walk remembers, visited and pending ones together: about 100 bytes each.
+    pub remembered_max: usize,
+}
+
+/// Where a [`Walk`] ends: `dag-scope` of a trustless gateway. (`entity` depends on UnixFS.)
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Scope {
+    /// At the roots.
+    Block,
+    /// Where links end.
+    #[default]
+    All,
+}
+
+/// The treatment of a second link to a block: `dups` of a trustless gateway.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Repeats {
+    /// A single visit per multihash and codec.
+    #[default]
+    Skipped,
+    /// A visit for every link. Small graphs can have very many paths: set budgets.
+    Visited,
+}
+
+/// The treatment of blocks with a codec unknown to [`links`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum UnknownCodecs {
+    /// The walk fails. Right for pins: no link may be lost.
+    #[default]
+    Refused,
+    /// The block counts as a block without links.
+    Leaves,
+}
+
+/// Optional budgets of a [`Walk`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Budgets {
+    /// The most links between a root and a block.
+    pub depth: Option<u32>,
+    /// The most visited blocks.
+    pub blocks: Option<u64>,
+    /// The most bytes of visited blocks.
+    pub bytes: Option<u64>,
+    /// The most links of visited blocks.
+    pub links: Option<u64>,
+}
+
+/// A stop of a [`Walk`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Visit {
+    /// A block.
+    Block {
+        /// The name in the link, or the root.
+        cid: Cid,
+        /// The block.
+        block: Block,
+        /// The number of links from the root.
+        depth: u32,
+        /// The links of the block, in order and with repeats. Empty in [`Scope::Block`].
+        links: Vec<Cid>,
+    },
+    /// A block that the caller lacks. The walk goes on without.
+    Missing {
+        /// The name in the link, or the root.
+        cid: Cid,
+        /// The number of links from the root.
+        depth: u32,
+    },
+}
+
+/// A walk that can't go on.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum WalkError {
+    /// A block without readable links.
+    #[error("the links of {cid} can't be read")]
+    Links {
+        /// The block.
+        cid: Box<Cid>,
+        /// Why.
+        source: LinksError,
+    },
+    /// A budget is spent.
+    #[error("{cid} is beyond the budget of {budget} {of}")]
+    Budget {
+        /// The first block beyond.
+        cid: Box<Cid>,
+        /// The limited quantity.
+        of: &'static str,
+        /// The budget.
+        budget: u64,
+    },
+    /// More links than the walk may remember.
+    #[error("more than {remembered_max} links to remember; walk smaller parts, or raise the limit")]
+    Memory {
+        /// The limit.
+        remembered_max: usize,
+    },
+}
+
+#[derive(Debug)]
+struct Pending {
+    cid: Cid,
+    depth: u32,
+}
+
+#[derive(Debug)]
+enum Answer {
+    Awaited,
+    Here(Block),
+    Lacking,
+}
+
+impl Walk {
+    /// A walk from `roots`, in order.
+    #[must_use]
+    pub fn new(roots: impl IntoIterator<Item = Cid, IntoIter: DoubleEndedIterator>, options: WalkOptions) -> Self {
+        Self {
+            options,
+            pending: roots.into_iter().rev().map(|cid| Pending { cid, depth: 0 }).collect(),
+            seen: BTreeSet::new(),
+            is_by_cid: false,
+            asked: BTreeMap::new(),
+            in_flight: 0,
+            held_bytes: 0,
+            blocks: 0,
+            bytes: 0,
+            links: 0,
+            failed: None,
+        }
+    }
+
+    /// Makes a block's CIDv0 and CIDv1 count as different blocks.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn by_cid(self) -> Self {
+        Self { is_by_cid: true, ..self }
+    }
+
+    /// The blocks to fetch now, the most urgent first. No block is named again until [`supply`](Self::supply) or
+    /// [`lack`](Self::lack) answers.
+    pub fn wanted(&mut self) -> Vec<Multihash> {
+        self.wanted_up_to(usize::MAX)
+    }
+
+    /// As [`wanted`](Self::wanted), but at most `blocks`. The next block in order is wanted in any case.
+    #[doc(hidden)]
+    pub fn wanted_up_to(&mut self, blocks: usize) -> Vec<Multihash> {
+        let mut wanted = Vec::new();
+        let mut is_next = true;
+        for Pending { cid, .. } in self.pending.iter().rev().take(LOOK_AHEAD * self.options.parallel) {
+            let Some(multihash) = cid.multihash().filter(|_| !self.is_seen(cid)) else { continue };
+            let is_full = self.options.parallel <= self.in_flight || self.options.ahead_bytes <= self.held_bytes;
+            // The next block in order is wanted in any case: no other block moves the walk.
+            if (is_full || blocks <= wanted.len()) && !is_next {
+                break;
+            }
+            is_next = false;
+            if !self.asked.contains_key(multihash) {
+                self.asked.insert(*multihash, Answer::Awaited);
+                self.in_flight += 1;
+                wanted.push(*multihash);
+            }
+        }
+        wanted
+    }
+
+    /// Takes a wanted block. Other blocks are dropped.
+    pub fn supply(&mut self, block: Block) {
+        if let Some(answer @ Answer::Awaited) = self.asked.get_mut(block.multihash()) {
+            self.in_flight -= 1;
+            self.held_bytes += held_bytes(&block);
+            *answer = Answer::Here(block);
+        }
+    }
+
+    /// Says that a wanted block can't be had.
+    pub fn lack(&mut self, multihash: Multihash) {
+        if let Some(answer @ Answer::Awaited) = self.asked.get_mut(&multihash) {
+            self.in_flight -= 1;
+            *answer = Answer::Lacking;
+        }
+    }
+
+    /// Counts `cid` as visited: the walk stops there, unless repeats are visited too. For blocks that were sent before, or
+    /// graphs that are known to be complete. To be called before the walk begins.
+    pub fn skip(&mut self, cid: &Cid) {
+        self.seen.extend(self.key(cid));
+    }
+
+    /// Forgets the visits so far, which frees their memory. For callers that keep a record of their own, and
+    /// [`prune`](Self::prune) repeated visits.
+    pub fn forget(&mut self) {
+        self.seen.clear();
+    }
+
+    /// Drops the supplied blocks, and forgets the requests. All of them are wanted again.
+    #[doc(hidden)]
+    pub fn drop_blocks(&mut self) {
+        self.asked.clear();
+        (self.in_flight, self.held_bytes) = (0, 0);
+    }
+
+    /// Leaves out `links`, the links of the latest visit. To be called directly after that visit.
+    pub fn prune(&mut self, links: &[Cid]) {
+        self.pending.truncate(self.pending.len().saturating_sub(links.len()));
+    }
+
+    /// The number of links that wait for their turn.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn pending_links(&self) -> usize {
+        self.pending.len()
+    }
+
+    /// Removes all pending links but the next `keep`, and returns them with their depths, the last in order first.
+    #[doc(hidden)]
+    pub fn take_last(&mut self, keep: usize) -> impl Iterator<Item = (Cid, u32)> + use<> {
+        let kept = self.pending.drain(self.pending.len().saturating_sub(keep)..).collect();
+        let taken: Vec<Pending> = std::mem::replace(&mut self.pending, kept);
+        taken.into_iter().map(|Pending { cid, depth }| (cid, depth))
+    }
+
+    /// Adds links with their depths behind all pending links, in order.
+    #[doc(hidden)]
+    pub fn append(&mut self, links: Vec<(Cid, u32)>) {
+        self.pending.splice(..0, links.into_iter().rev().map(|(cid, depth)| Pending { cid, depth }));
+    }
+
+    /// The block of the next stop, if it has been supplied.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn next_block(&self) -> Option<(&Cid, &Block)> {
+        let mut cids = self.pending.iter().rev().map(|pending| &pending.cid);
+        let cid = cids.find(|cid| cid.multihash().is_some() && !self.is_seen(cid))?;
+        match self.asked.get(cid.multihash()?)? {
+            Answer::Here(block) => Some((cid, block)),
+            Answer::Awaited | Answer::Lacking => None,
+        }
+    }
+
+    /// The approximate memory of the supplied blocks and the remembered links.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn memory_bytes(&self) -> usize {
+        self.held_bytes + (self.seen.len() + self.pending.len()) * size_of::<Pending>()
+    }
+
+    /// The next stop, or `None` while the walk waits for a block or is done.
+    ///
+    /// # Errors
+    ///
+    /// [`WalkError`]. Every later call gives the same error.
+    pub fn next_visit(&mut self) -> Result<Option<Visit>, WalkError> {
+        if let Some(error) = &self.failed {
+            return Err(error.clone());
+        }
+        let visit = self.advance();
+        if let Err(error) = &visit {
+            self.failed = Some(error.clone());
+        }
+        visit
+    }
+
+    /// Whether every stop was visited. False after an error.
+    #[must_use]
+    pub fn is_done(&self) -> bool {
+        self.pending.is_empty() && self.failed.is_none()
+    }
+
+    fn advance(&mut self) -> Result<Option<Visit>, WalkError> {
+        loop {
+            let Some(Pending { cid, depth }) = self.pending.pop() else { return Ok(None) };
+            if self.is_seen(&cid) {
+                continue;
+            }
+            check(&cid, "links in depth", self.options.budgets.depth.map(u64::from), u64::from(depth))?;
+            let multihash = match cid.target() {
+                CidTarget::Inline(bytes) => {
+                    self.follow(&cid, &bytes.clone(), depth)?;
+                    continue;
+                }
+                CidTarget::Stored(multihash) => *multihash,
+            };
+            match self.asked.remove(&multihash) {
+                Some(Answer::Here(block)) => {
+                    self.held_bytes -= held_bytes(&block);
+                    self.remember(&cid)?;
+                    self.count(&cid, &block)?;
+                    let links = self.follow(&cid, block.bytes(), depth)?;
+                    return Ok(Some(Visit::Block { cid, block, depth, links }));
+                }
+                Some(Answer::Lacking) => {
+                    self.remember(&cid)?;
+                    return Ok(Some(Visit::Missing { cid, depth }));
+                }
+                awaited => {
+                    self.asked.extend(awaited.map(|awaited| (multihash, awaited)));
+                    self.pending.push(Pending { cid, depth });
+                    return Ok(None);
+                }
+            }
+        }
+    }
+
+    fn is_seen(&self, cid: &Cid) -> bool {
+        self.options.repeats == Repeats::Skipped && self.key(cid).is_some_and(|key| self.seen.contains(&key))
+    }
+
+    /// `None` for an identity CID.
+    fn key(&self, cid: &Cid) -> Option<Cid> {
+        cid.multihash().map(|multihash| if self.is_by_cid { cid.clone() } else { Cid::v1(cid.codec(), *multihash) })
+    }
+
+    fn remember(&mut self, cid: &Cid) -> Result<(), WalkError> {
+        if self.options.repeats == Repeats::Skipped {
+            self.skip(cid);
+        }
+        self.check_memory()
+    }
+
+    fn check_memory(&self) -> Result<(), WalkError> {
+        let remembered_max = self.options.remembered_max;
+        let is_over = remembered_max < self.seen.len() + self.pending.len();
+        if is_over { Err(WalkError::Memory { remembered_max }) } else { Ok(()) }
+    }
+
+    fn count(&mut self, cid: &Cid, block: &Block) -> Result<(), WalkError> {
+        self.blocks += 1;
+        self.bytes += block.bytes().len() as u64;
+        check(cid, "blocks", self.options.budgets.blocks, self.blocks)?;
+        check(cid, "bytes", self.options.budgets.bytes, self.bytes)
+    }
+
+    /// Puts the links of a block in front of all pending links.
+    fn follow(&mut self, cid: &Cid, bytes: &[u8], depth: u32) -> Result<Vec<Cid>, WalkError> {
+        if self.options.scope == Scope::Block {
+            return Ok(Vec::new());
+        }
+        let found = match (links(cid.codec(), bytes, self.options.links), self.options.unknown_codecs) {
+            (Ok(found), _) => found,
+            // Earlier releases export any bytes under the codec dag-jose.
+            (Err(LinksError::UnknownCodec { .. } | LinksError::DagJose(_)), UnknownCodecs::Leaves) => Vec::new(),
+            (Err(source), _) => return Err(WalkError::Links { cid: Box::new(cid.clone()), source }),
+        };
+        self.links += found.len() as u64;
+        check(cid, "links", self.options.budgets.links, self.links)?;
+        let depth = depth.saturating_add(1);
+        self.pending.extend(found.iter().rev().map(|cid| Pending { cid: cid.clone(), depth }));
+        self.check_memory()?;
+        Ok(found)
+    }
+}
+
+fn check(cid: &Cid, of: &'static str, budget: Option<u64>, spent: u64) -> Result<(), WalkError> {
+    match budget {
+        Some(budget) if budget < spent => Err(WalkError::Budget { cid: Box::new(cid.clone()), of, budget }),
+        _ => Ok(()),
+    }
+}
+
+/// The memory of a waiting block, map entry included.
+fn held_bytes(block: &Block) -> usize {
+    block.bytes().len() + 256
+}
+
+impl Default for WalkOptions {
+    /// All that the roots lead to, each block once, without budgets; 32 blocks in flight, 32 MiB ahead, and 4 million
+    /// remembered links.
+    fn default() -> Self {
+        Self {
+            scope: Scope::default(),
+            repeats: Repeats::default(),
+            unknown_codecs: UnknownCodecs::default(),
+            budgets: Budgets::default(),
+            links: LinksLimits::WIDE,
+            parallel: 32,
+            ahead_bytes: 32 << 20,
+            remembered_max: 4 << 20,
+        }
+    }
+}
+
+/// How many pending links are looked at for blocks to fetch ahead, for each block in parallel.
+const LOOK_AHEAD: usize = 4;
