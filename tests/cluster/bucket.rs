@@ -9,7 +9,7 @@ use blockraft_tests::bucket::{BLOCK_BYTES, Fault, attach, block, brisk, put_all,
 use blockraft_tests::tuning::calm;
 use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually, virtual_time};
 use blockraft_types::NodeId;
-use blockraft_wire::client::{DumpAnswer, DumpOperation};
+use blockraft_protocol::client::{DumpAnswer, DumpOperation};
 
 /// A cluster whose first blocks, of `count`, are only in the bucket.
 pub(crate) async fn cold(cluster: Cluster, count: u32) -> Cluster {

@@ -7,7 +7,7 @@ use blockraft_node::BucketStatus;
 use blockraft_tests::bucket::{BLOCK_BYTES, Fault, block, put_all, read_all, until, until_evicted};
 use blockraft_tests::{Cluster, virtual_time};
 use blockraft_types::NodeId;
-use blockraft_wire::client::{DumpAnswer, DumpOperation};
+use blockraft_protocol::client::{DumpAnswer, DumpOperation};
 use tokio::time::timeout;
 
 use crate::bucket::cold;

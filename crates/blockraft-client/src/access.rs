@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Multihash, PutOutcome};
 use blockraft_files::{AccessError, BlockAccess};
-use blockraft_wire::client::{self, Consistency};
+use blockraft_protocol::client::{self, Consistency};
 
 use crate::client::Client;
 use crate::put::OnUnknown;

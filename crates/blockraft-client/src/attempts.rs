@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use blockraft_types::NodeId;
-use blockraft_wire::client::{Refusal, RetryLaterReason};
+use blockraft_protocol::client::{Refusal, RetryLaterReason};
 use rand::RngExt;
 use tokio::time::{Instant, sleep_until};
 

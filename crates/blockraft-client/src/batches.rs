@@ -2,7 +2,7 @@
 
 use core::ops::Range;
 
-use blockraft_wire::client::BLOCKS_MAX;
+use blockraft_protocol::client::BLOCKS_MAX;
 
 /// How much a block adds to a request.
 #[derive(Clone, Copy, Debug)]

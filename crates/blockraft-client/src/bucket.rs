@@ -5,7 +5,7 @@ use core::time::Duration;
 use blockraft_types::frames::EncodeError;
 use blockraft_types::frames::frame::Frame;
 use blockraft_types::{NodeId, Position};
-use blockraft_wire::client::{BucketAnswer, BucketOperation, BucketStatus, GiveUpReason, Refusal, Response};
+use blockraft_protocol::client::{BucketAnswer, BucketOperation, BucketStatus, GiveUpReason, Refusal, Response};
 use bytes::Bytes;
 use thiserror::Error;
 

@@ -2,7 +2,7 @@
 
 use std::time::UNIX_EPOCH;
 
-use blockraft_wire::client::{ClusterTime, Inspection, InspectionAnswer};
+use blockraft_protocol::client::{ClusterTime, Inspection, InspectionAnswer};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 

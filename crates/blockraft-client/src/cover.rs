@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use blockraft_blocks::Cid;
 use blockraft_blocks::stand_in::StandIn;
-use blockraft_wire::client::graph::{self, PinId, PinProgress};
-use blockraft_wire::client::{GraphAnswer, GraphOperation};
+use blockraft_protocol::client::graph::{self, PinId, PinProgress};
+use blockraft_protocol::client::{GraphAnswer, GraphOperation};
 
 use crate::pin_list::NamedPin;
 use crate::pin_set::PinSet;

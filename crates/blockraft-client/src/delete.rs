@@ -3,7 +3,7 @@
 pub(crate) mod outcome;
 
 use blockraft_blocks::{CidTarget, Multihash};
-use blockraft_wire::client::{self as wire, Answer, Operation};
+use blockraft_protocol::client::{self as wire, Answer, Operation};
 use futures::{FutureExt, StreamExt, stream};
 use tokio::time::Instant;
 

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use blockraft_blocks::Cid;
-use blockraft_wire::client::graph::PinId;
-use blockraft_wire::client::swarm::{FetchPhase, FetchStatus, SwarmAnswer, SwarmOperation};
-use blockraft_wire::client::{PinOptions, PinOutcome, PinTerms};
+use blockraft_protocol::client::graph::PinId;
+use blockraft_protocol::client::swarm::{FetchPhase, FetchStatus, SwarmAnswer, SwarmOperation};
+use blockraft_protocol::client::{PinOptions, PinOutcome, PinTerms};
 use tokio::time::sleep;
 
 use crate::pin_set::PinSet;

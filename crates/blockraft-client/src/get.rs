@@ -2,7 +2,7 @@
 
 use blockraft_blocks::{Block, CidTarget, HashCode, Multihash};
 use blockraft_types::NodeId;
-use blockraft_wire::client::{Answer, Consistency, Found, GiveUpReason, Operation};
+use blockraft_protocol::client::{Answer, Consistency, Found, GiveUpReason, Operation};
 use futures::{StreamExt, stream};
 use thiserror::Error;
 

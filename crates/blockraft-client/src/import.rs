@@ -5,8 +5,8 @@ use std::time::Duration;
 use blockraft_blocks::Cid;
 use blockraft_files::inlines_links;
 use blockraft_types::ImportId;
-use blockraft_wire::client::graph::PinExtent;
-use blockraft_wire::client::{GraphAnswer, GraphChange, GraphOperation, OpenImport, ReferenceChange};
+use blockraft_protocol::client::graph::PinExtent;
+use blockraft_protocol::client::{GraphAnswer, GraphChange, GraphOperation, OpenImport, ReferenceChange};
 use tokio::task::AbortHandle;
 use tokio::time::sleep;
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use blockraft_blocks::{HashCode, Multihash};
 use blockraft_types::NodeId;
-use blockraft_wire::client::{
+use blockraft_protocol::client::{
     AuditScope, BucketStatus, CatalogAudit, GiveUpReason, Inspection, InspectionAnswer, MemberReport, NodeHealth,
     Refusal, Response, ScrubCursor, ScrubPage, SettingStatus,
 };

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use blockraft_types::NodeId;
-use blockraft_wire::client::swarm::{IpnsKey, SwarmFault};
+use blockraft_protocol::client::swarm::{IpnsKey, SwarmFault};
 
 use crate::swarm::SwarmError;
 

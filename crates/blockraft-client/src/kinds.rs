@@ -8,8 +8,8 @@ use blockraft_blocks::error_kind::ErrorKind::{
 };
 use blockraft_blocks::error_kind::first_kind;
 use blockraft_blocks::error_kinds;
-use blockraft_wire::client::swarm::SwarmFault;
-use blockraft_wire::client::{GiveUpReason, Refusal, RetryLaterReason};
+use blockraft_protocol::client::swarm::SwarmFault;
+use blockraft_protocol::client::{GiveUpReason, Refusal, RetryLaterReason};
 
 use crate::bucket::BucketError;
 use crate::client::ConnectError;
@@ -168,7 +168,7 @@ mod tests {
     use blockraft_blocks::error_kind::ErrorKind;
     use blockraft_files::{AccessError, AddError};
     use blockraft_types::NodeId;
-    use blockraft_wire::client::{Refusal, RetryLaterReason};
+    use blockraft_protocol::client::{Refusal, RetryLaterReason};
 
     use super::error_kind;
     use crate::put::error::PutError;

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use blockraft_types::{NodeId, Term};
-use blockraft_wire::client::NodeStatus;
+use blockraft_protocol::client::NodeStatus;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 

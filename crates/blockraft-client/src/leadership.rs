@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use blockraft_types::NodeId;
-use blockraft_wire::client::{Inspection, InspectionAnswer, LeaderTransfer, TransferRefusal};
+use blockraft_protocol::client::{Inspection, InspectionAnswer, LeaderTransfer, TransferRefusal};
 use thiserror::Error;
 use tokio::time::{Instant, sleep};
 

@@ -20,7 +20,7 @@
 //!
 //! # Dependencies
 //!
-//! Layer 5. The client speaks the `blockraft-wire` protocol over `blockraft-transport-quic` and is independent of node
+//! Layer 5. The client speaks the `blockraft-protocol` protocol over `blockraft-transport-quic` and is independent of node
 //! internals. The [`types`] module re-exports the lower-layer types that callers need.
 //!
 //! # Example
@@ -72,7 +72,7 @@
 //! # Limits
 //!
 //! At most [`requests_max`](ClientOptions::requests_max) requests are in flight at once; further calls wait. A batch
-//! holds at most [`BLOCKS_MAX`](blockraft_wire::client::BLOCKS_MAX) blocks and
+//! holds at most [`BLOCKS_MAX`](blockraft_protocol::client::BLOCKS_MAX) blocks and
 //! [`batch_bytes_max`](ClientOptions::batch_bytes_max) bytes, or a single larger block. A session can run at most 4,096
 //! blocks ahead of its oldest unacknowledged write; further writes wait.
 //!
@@ -142,20 +142,20 @@ pub use blockraft_blocks::error_kind::ErrorKind;
 pub use blockraft_health::Observations;
 #[doc(inline)]
 pub use blockraft_health::StopVerdict;
-pub use blockraft_wire::client::ClusterTime;
-pub use blockraft_wire::client::graph::{CollectPurpose, CollectionMode, PinExtent, PinId, PinProgress, Survey, Sweep};
-pub use blockraft_wire::client::swarm::{FetchPhase, FetchStatus, IpnsKey, PrivateKey, SwarmFault};
-pub use blockraft_wire::client::{AuditFinding, AuditScope, CatalogAlarm, CatalogAudit};
-pub use blockraft_wire::client::{BucketMember, BucketOperation, BucketPhase, BucketStatus, BucketTraffic};
-pub use blockraft_wire::client::{
+pub use blockraft_protocol::client::ClusterTime;
+pub use blockraft_protocol::client::graph::{CollectPurpose, CollectionMode, PinExtent, PinId, PinProgress, Survey, Sweep};
+pub use blockraft_protocol::client::swarm::{FetchPhase, FetchStatus, IpnsKey, PrivateKey, SwarmFault};
+pub use blockraft_protocol::client::{AuditFinding, AuditScope, CatalogAlarm, CatalogAudit};
+pub use blockraft_protocol::client::{BucketMember, BucketOperation, BucketPhase, BucketStatus, BucketTraffic};
+pub use blockraft_protocol::client::{
     ChangeMembersOutcome, Consistency, Cursor, Histogram, KeptVersions, ListedBlock, ListedReference, NodeStatus,
     OpenImport, PinEdit, PinOptions, PutOutcome, PutTimes, Reference, ReferenceChange, Setting, StageTimes,
     UnpinExtents, UnpinNames, UnpinOptions,
 };
-pub use blockraft_wire::client::{LeaderTransfer, TransferRefusal};
-pub use blockraft_wire::client::{ListedOwner, OwnRemoval, OwnerUpdate};
-pub use blockraft_wire::client::{NodeHealth, ScrubCursor, ScrubPage, StoreHealth};
-pub use blockraft_wire::client::{PinRow, PinRows, PinSearch};
+pub use blockraft_protocol::client::{LeaderTransfer, TransferRefusal};
+pub use blockraft_protocol::client::{ListedOwner, OwnRemoval, OwnerUpdate};
+pub use blockraft_protocol::client::{NodeHealth, ScrubCursor, ScrubPage, StoreHealth};
+pub use blockraft_protocol::client::{PinRow, PinRows, PinSearch};
 pub use bucket::BucketError;
 pub use can_stop::CanStop;
 pub use client::{Client, ConnectError};

@@ -1,9 +1,9 @@
 //! Changes of a pin in place, and references that keep their versions pinned.
 
 use blockraft_blocks::Cid;
-use blockraft_wire::client::graph::NOTES_MAX;
-use blockraft_wire::client::reference::KeptVersions;
-use blockraft_wire::client::{GraphAnswer, GraphChange, GraphOperation, PinEdit, PinOptions};
+use blockraft_protocol::client::graph::NOTES_MAX;
+use blockraft_protocol::client::reference::KeptVersions;
+use blockraft_protocol::client::{GraphAnswer, GraphChange, GraphOperation, PinEdit, PinOptions};
 
 use crate::client::Client;
 use crate::pin_set::PinSet;

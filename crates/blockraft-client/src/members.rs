@@ -2,7 +2,7 @@
 
 use blockraft_health::{RemovalVerdict, can_remove, furthest_applied};
 use blockraft_types::{MembershipChange, NodeId};
-use blockraft_wire::client::{Answer, ChangeMembersOutcome, GiveUpReason, Operation};
+use blockraft_protocol::client::{Answer, ChangeMembersOutcome, GiveUpReason, Operation};
 use thiserror::Error;
 
 use crate::client::Client;

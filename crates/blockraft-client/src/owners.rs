@@ -2,8 +2,8 @@
 
 use blockraft_blocks::Cid;
 use blockraft_types::NodeId;
-use blockraft_wire::client::owner::{GRANTS_MAX, OWNERS_MAX};
-use blockraft_wire::client::{
+use blockraft_protocol::client::owner::{GRANTS_MAX, OWNERS_MAX};
+use blockraft_protocol::client::{
     GraphAnswer, GraphChange, GraphOperation, ListedOwner, OwnRemoval, OwnerUpdate, UnpinNames, UnpinOptions,
 };
 

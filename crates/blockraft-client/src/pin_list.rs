@@ -3,8 +3,8 @@
 use std::collections::VecDeque;
 
 use blockraft_blocks::{Cid, Multihash};
-use blockraft_wire::client::graph::{self, Pin, PinExtent, PinId};
-use blockraft_wire::client::{GraphAnswer, GraphOperation};
+use blockraft_protocol::client::graph::{self, Pin, PinExtent, PinId};
+use blockraft_protocol::client::{GraphAnswer, GraphOperation};
 
 use crate::client::Client;
 use crate::pin_set::PinSet;

@@ -1,6 +1,6 @@
 //! Searches among pins.
 
-use blockraft_wire::client::{GraphAnswer, GraphOperation, PinRows, PinSearch};
+use blockraft_protocol::client::{GraphAnswer, GraphOperation, PinRows, PinSearch};
 
 use crate::pin_set::PinSet;
 use crate::pins::GraphError;

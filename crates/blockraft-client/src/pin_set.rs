@@ -3,8 +3,8 @@
 use async_trait::async_trait;
 use blockraft_blocks::Cid;
 use blockraft_files::Keeper;
-use blockraft_wire::client::graph::{NOTES_MAX, PinExtent};
-use blockraft_wire::client::{GraphAnswer, GraphChange, PinOptions, PinOutcome, PinTerms, UnpinOptions};
+use blockraft_protocol::client::graph::{NOTES_MAX, PinExtent};
+use blockraft_protocol::client::{GraphAnswer, GraphChange, PinOptions, PinOutcome, PinTerms, UnpinOptions};
 
 use crate::client::Client;
 use crate::pins::{GraphError, cid};

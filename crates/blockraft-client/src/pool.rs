@@ -8,7 +8,7 @@ use blockraft_blocks::{Block, Multihash};
 use blockraft_types::frames::EncodeError;
 use blockraft_transport_quic::RequestError;
 use blockraft_types::{NodeId, Position};
-use blockraft_wire::client::{
+use blockraft_protocol::client::{
     Answer, GiveUpReason, NodeStatus, Operation, PutOutcome, Refusal, RetryElsewhereReason, RetryLaterReason,
 };
 use futures::future::BoxFuture;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use blockraft_blocks::Block;
-use blockraft_wire::client::{GiveUpReason, Operation, UnverifiedBlock};
+use blockraft_protocol::client::{GiveUpReason, Operation, UnverifiedBlock};
 use bytes::Bytes;
 
 use crate::attempts::Attempts;

@@ -5,7 +5,7 @@ use std::pin::pin;
 use std::time::Duration;
 
 use blockraft_types::NodeId;
-use blockraft_wire::client::{Inspection, InspectionAnswer, PutProgress, PutProgressRequest, UnverifiedBlock};
+use blockraft_protocol::client::{Inspection, InspectionAnswer, PutProgress, PutProgressRequest, UnverifiedBlock};
 use futures::future::maybe_done;
 use tokio::time::{Instant, sleep, sleep_until};
 

@@ -5,7 +5,7 @@ mod settlement;
 
 use blockraft_blocks::limits::BLOCK_BYTES_MAX;
 use blockraft_blocks::{Block, Multihash};
-use blockraft_wire::client::{Answer, GiveUpReason, Operation, PutOutcome};
+use blockraft_protocol::client::{Answer, GiveUpReason, Operation, PutOutcome};
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, stream};
 use tokio::time::Instant;

@@ -3,7 +3,7 @@
 use blockraft_types::frames::EncodeError;
 use blockraft_types::frames::frame::Frame;
 use blockraft_types::Position;
-use blockraft_wire::client::{
+use blockraft_protocol::client::{
     Answer, GraphAnswer, GraphOperation, GraphRequest, GraphResponse, Operation, Refusal, Request, Response,
     UnverifiedBlock,
 };
@@ -179,7 +179,7 @@ mod tests {
     use blockraft_blocks::{HashCode, Multihash};
     use blockraft_test_inputs::check_parser;
     use blockraft_types::Position;
-    use blockraft_wire::client::{Answer, DeleteOutcome, Operation, Response};
+    use blockraft_protocol::client::{Answer, DeleteOutcome, Operation, Response};
     use bytes::Bytes;
 
     use super::{Question, Reply};

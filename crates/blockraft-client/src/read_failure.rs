@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use blockraft_blocks::Multihash;
-use blockraft_wire::client::{Inspection, InspectionAnswer};
+use blockraft_protocol::client::{Inspection, InspectionAnswer};
 use tokio::time::timeout;
 
 use crate::slot::Slot;

@@ -1,7 +1,7 @@
 //! Named references to CIDs.
 
-use blockraft_wire::client::reference::{ListedReference, NAME_BYTES_MAX, Reference, ReferenceChange};
-use blockraft_wire::client::{Consistency, GraphAnswer, GraphChange, GraphOperation};
+use blockraft_protocol::client::reference::{ListedReference, NAME_BYTES_MAX, Reference, ReferenceChange};
+use blockraft_protocol::client::{Consistency, GraphAnswer, GraphChange, GraphOperation};
 
 use crate::client::Client;
 use crate::pins::GraphError;
@@ -34,7 +34,7 @@ impl Client {
     /// Lists references whose names begin with `prefix`, from the first name behind `after`.
     ///
     /// A page has at most `limit` references, and at most
-    /// [`REFERENCES_MAX`](blockraft_wire::client::reference::REFERENCES_MAX).
+    /// [`REFERENCES_MAX`](blockraft_protocol::client::reference::REFERENCES_MAX).
     ///
     /// # Errors
     ///

@@ -2,7 +2,7 @@
 
 use blockraft_blocks::{CidTarget, Multihash};
 use blockraft_types::NodeId;
-use blockraft_wire::client::{Answer, Consistency, GiveUpReason, Operation, Presence};
+use blockraft_protocol::client::{Answer, Consistency, GiveUpReason, Operation, Presence};
 use futures::{StreamExt, stream};
 use thiserror::Error;
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use blockraft_transport_quic::KeyFingerprint;
 use blockraft_transport_quic::pki::authority::Validity;
 use blockraft_types::NodeId;
-use blockraft_wire::client::{
+use blockraft_protocol::client::{
     Answer, GiveUpReason, NodeStatus, Operation, PutTimes, PutTimesRequest, Refusal, Response,
 };
 use futures::future::{BoxFuture, join_all};

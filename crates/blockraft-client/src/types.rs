@@ -27,9 +27,9 @@ pub use blockraft_types::{
     Role, Term,
 };
 #[doc(hidden)]
-pub use blockraft_wire::client::SettingStatus;
-pub use blockraft_wire::client::graph::{Note, Vertex};
-pub use blockraft_wire::client::{
+pub use blockraft_protocol::client::SettingStatus;
+pub use blockraft_protocol::client::graph::{Note, Vertex};
+pub use blockraft_protocol::client::{
     Connection, DumpAnswer, DumpOperation, GiveUpReason, GroupStatus, LeaderHint, MemberKind, MemberStatus, Refusal,
     Reserve, RetryElsewhereReason, RetryLaterReason,
 };

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use blockraft_transport::PeerAddress;
 use blockraft_transport_quic::ConnectError;
 use blockraft_types::NodeId;
-use blockraft_wire::client::{Refusal, RetryLaterReason};
+use blockraft_protocol::client::{Refusal, RetryLaterReason};
 use thiserror::Error;
 
 /// No member carried out the operation in the time allowed.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
 use blockraft_types::Turn;
-use blockraft_wire::client::{Answer, GiveUpReason, Operation};
+use blockraft_protocol::client::{Answer, GiveUpReason, Operation};
 use tokio::time::timeout_at;
 
 use crate::attempts::Attempts;

@@ -1,7 +1,7 @@
 //! Whether stopping a member makes anything worse.
 
 use blockraft_types::{LogIndex, NodeId, Role};
-use blockraft_wire::client::{GroupStatus, MemberKind};
+use blockraft_protocol::client::{GroupStatus, MemberKind};
 
 use crate::diagnosis::{member_problems, misses_packed_blocks};
 use crate::keys::{first_and_count, unreplicated_keys};

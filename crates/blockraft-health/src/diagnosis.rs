@@ -4,7 +4,7 @@ use core::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use blockraft_types::{NodeId, Role};
-use blockraft_wire::client::{BucketMember, CatalogAlarm, GroupStatus, MemberKind, MemberReport, StoreHealth};
+use blockraft_protocol::client::{BucketMember, CatalogAlarm, GroupStatus, MemberKind, MemberReport, StoreHealth};
 
 use crate::observation::{ClockOffset, NoReport, Observations, replaced_by};
 use crate::problem::{Problem, ProblemKind};

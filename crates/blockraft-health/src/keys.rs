@@ -1,7 +1,7 @@
 //! Finds IPNS keys that no member has, or only one, damaged copies, and names that several keys have.
 
 use blockraft_types::NodeId;
-use blockraft_wire::client::{GroupStatus, KeyReport, LackingKey};
+use blockraft_protocol::client::{GroupStatus, KeyReport, LackingKey};
 
 use crate::observation::Observations;
 

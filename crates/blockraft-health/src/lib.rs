@@ -7,7 +7,7 @@
 //!
 //! # Dependencies
 //!
-//! Layer 3, built on the report format of `blockraft-wire`. The crate does no I/O and reads no clock.
+//! Layer 3, built on the report format of `blockraft-protocol`. The crate does no I/O and reads no clock.
 //!
 //! # Example
 //!

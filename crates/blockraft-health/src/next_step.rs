@@ -4,7 +4,7 @@ use core::fmt;
 
 use blockraft_input::shell::ShellCommand;
 use blockraft_types::NodeId;
-use blockraft_wire::client::{CatalogAlarm, GroupStatus};
+use blockraft_protocol::client::{CatalogAlarm, GroupStatus};
 
 use crate::diagnosis::address_of;
 use crate::names::Names;

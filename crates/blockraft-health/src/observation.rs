@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use blockraft_types::NodeId;
-use blockraft_wire::client::{BucketStatus, GroupStatus, MemberReport, PeerReport};
+use blockraft_protocol::client::{BucketStatus, GroupStatus, MemberReport, PeerReport};
 
 use crate::quorum::{is_member, is_quorum};
 

@@ -4,7 +4,7 @@ use core::fmt;
 
 use blockraft_input::size;
 use blockraft_types::NodeId;
-use blockraft_wire::client::CatalogAlarm;
+use blockraft_protocol::client::CatalogAlarm;
 
 use crate::names::Names;
 

@@ -1,7 +1,7 @@
 //! Whether a load balancer should send requests to a node.
 
 use blockraft_types::NodeId;
-use blockraft_wire::client::{Connection, GroupStatus, StoreHealth};
+use blockraft_protocol::client::{Connection, GroupStatus, StoreHealth};
 
 use crate::diagnosis::store_problem;
 use crate::problem::ProblemKind;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use blockraft_types::{LogIndex, NodeId};
-use blockraft_wire::client::GroupStatus;
+use blockraft_protocol::client::GroupStatus;
 
 use crate::keys::{first_and_count, keyless_names};
 use crate::observation::Observations;

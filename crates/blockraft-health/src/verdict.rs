@@ -3,7 +3,7 @@
 use core::fmt;
 
 use blockraft_types::{NodeId, Role};
-use blockraft_wire::client::GroupStatus;
+use blockraft_protocol::client::GroupStatus;
 
 use crate::diagnosis::{misses_packed_blocks, problems};
 use crate::keys::{conflicting_key_name, damaged_copies, first_and_count, keyless_names};

@@ -11,7 +11,7 @@ use blockraft_catalog::{
 };
 use blockraft_exchange::{Chunk, Input, Manifest, ManifestRow, Named, Rest, Sealed};
 use blockraft_types::{LogIndex, Membership};
-use blockraft_wire::snapshot::{DecodeRowsError, SnapshotRow, decode_rows};
+use blockraft_protocol::snapshot::{DecodeRowsError, SnapshotRow, decode_rows};
 use bytes::Bytes;
 use thiserror::Error;
 use tracing::warn;

@@ -6,7 +6,7 @@ use core::time::Duration;
 use blockraft_exchange::status::{SnapshotImportStatus, StoreStatus};
 use blockraft_exchange::{Reserve, reserve};
 use blockraft_types::NodeId;
-use blockraft_wire::client::{NodeHealth, StoreHealth};
+use blockraft_protocol::client::{NodeHealth, StoreHealth};
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 

@@ -3,7 +3,7 @@
 use blockraft_core::Unfit;
 use blockraft_peers::TransferPlan;
 use blockraft_types::{LogIndex, NodeId};
-use blockraft_wire::client::{LeaderTransfer, TransferRefusal};
+use blockraft_protocol::client::{LeaderTransfer, TransferRefusal};
 use tokio::time::Instant;
 
 use crate::node::Node;

@@ -19,7 +19,7 @@ use blockraft_member::write_error::WriteError;
 use blockraft_peers::{HeardStarts, RollbackGuard};
 use blockraft_transport::{CertificateEnds, Transport};
 use blockraft_types::{NodeId, SessionId, Term, Turn};
-use blockraft_wire::client::PutTimes;
+use blockraft_protocol::client::PutTimes;
 use futures::StreamExt;
 use futures::stream;
 use tokio::sync::{OnceCell, Semaphore, watch};

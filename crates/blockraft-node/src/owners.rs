@@ -5,7 +5,7 @@ use blockraft_input::shell::ShellCommand;
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
 use blockraft_types::{Position, Turn};
-use blockraft_wire::client::owner::GRANTS_MAX;
+use blockraft_protocol::client::owner::GRANTS_MAX;
 use thiserror::Error;
 
 use crate::answer::Answer;

@@ -11,7 +11,7 @@ use blockraft_blocks::{Codec, Multihash};
 use blockraft_catalog::{CatalogReader, Lack, Missing, PinId, PinMode, PinRoot, Row, Vertex};
 use blockraft_member::consistency::Consistency;
 use blockraft_types::{LogIndex, Position};
-use blockraft_wire::client::StoreHealth;
+use blockraft_protocol::client::StoreHealth;
 use futures::future::{BoxFuture, join_all};
 use tokio::time::Instant;
 

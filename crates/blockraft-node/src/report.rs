@@ -5,7 +5,7 @@ use std::sync::Weak;
 use std::time::UNIX_EPOCH;
 
 use blockraft_types::{Membership, NodeId};
-use blockraft_wire::client::{
+use blockraft_protocol::client::{
     BucketPhase, Connection, GroupStatus, MemberKind, MemberReport, MemberStatus, NodeStatus, PeerReport, Reserve,
     STATUS_ROWS_MAX,
 };

@@ -12,7 +12,7 @@ use blockraft_catalog::{AsOf, CatalogReader, Label, Reference};
 use blockraft_member::consistency::Consistency;
 use blockraft_member::freshness::Moment;
 use blockraft_types::LogIndex;
-use blockraft_wire::client::SettingStatus;
+use blockraft_protocol::client::SettingStatus;
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
 use crate::node::Node;

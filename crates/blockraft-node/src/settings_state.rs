@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use blockraft_blocks::Multihash;
 use blockraft_types::LogIndex;
-use blockraft_wire::client::SettingStatus;
+use blockraft_protocol::client::SettingStatus;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 

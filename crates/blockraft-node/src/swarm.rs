@@ -26,9 +26,9 @@ mod status;
 mod watch;
 
 #[doc(hidden)]
-pub use blockraft_wire::client::swarm::PrivateKey;
+pub use blockraft_protocol::client::swarm::PrivateKey;
 #[doc(hidden)]
-pub use blockraft_wire::client::{KeyReport, LackingKey};
+pub use blockraft_protocol::client::{KeyReport, LackingKey};
 pub use config::{SHARED_PREFIX, Sharing, SwarmConfig};
 pub use fetch_orders::{FetchError, FetchRequest, FetchState};
 #[doc(hidden)]

@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use blockraft_wire::client::ClusterTime;
+use blockraft_protocol::client::ClusterTime;
 
 use crate::node::Node;
 

@@ -19,7 +19,7 @@ use blockraft_catalog::Outcome;
 use blockraft_files::{AccessError, BlockAccess, Keeping, MemoryBudget};
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
-use blockraft_wire::client::PinOptions;
+use blockraft_protocol::client::PinOptions;
 use futures::TryStreamExt;
 use parking_lot::Mutex;
 use tokio::sync::OnceCell;

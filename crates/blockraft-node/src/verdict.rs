@@ -8,7 +8,7 @@ use blockraft_health::{ClockOffset, NoReport, Observation, Observations, ReadyFa
 use blockraft_member::consistency::Consistency;
 use blockraft_transport::{ConnectFailure, PeerStatus};
 use blockraft_types::NodeId;
-use blockraft_wire::client::{MemberReport, StoreHealth};
+use blockraft_protocol::client::{MemberReport, StoreHealth};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::node::Node;

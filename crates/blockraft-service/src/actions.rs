@@ -8,9 +8,9 @@ use blockraft_catalog::settings_records::DENYLIST_PIN;
 use blockraft_catalog::{Reserved, Target};
 use blockraft_node::settings_gate::{Head, SETTINGS};
 use blockraft_types::{MembershipChange, NodeId};
-use blockraft_wire::client::graph::CollectPurpose;
-use blockraft_wire::client::swarm::SwarmOperation;
-use blockraft_wire::client::{
+use blockraft_protocol::client::graph::CollectPurpose;
+use blockraft_protocol::client::swarm::SwarmOperation;
+use blockraft_protocol::client::{
     AnyRequest, AuditScope, BucketOperation, DumpOperation, GraphChange, GraphOperation, Inspection, Operation,
     OwnerUpdate, PinEdit, PinTerms, ReferenceChange, UnpinNames, UnverifiedBlock,
 };

@@ -4,8 +4,8 @@ use blockraft_blocks::{Cid, Codec, Multihash};
 use blockraft_node::request_record::{Log, RequestRecord};
 use blockraft_transport_quic::ClientName;
 use blockraft_types::MembershipChange;
-use blockraft_wire::client::swarm::{SwarmAnswer, SwarmFault};
-use blockraft_wire::client::{
+use blockraft_protocol::client::swarm::{SwarmAnswer, SwarmFault};
+use blockraft_protocol::client::{
     Answer, AnyRequest, AuditScope, BucketAnswer, ChangeMembersOutcome, DeleteOutcome, GraphAnswer, GraphResponse,
     InspectionAnswer, LeaderTransfer, Refusal, Response, TransferRefusal,
 };

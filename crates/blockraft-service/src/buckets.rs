@@ -3,7 +3,7 @@
 use blockraft_types::frames::frame::{EncodeError, Frame};
 use blockraft_node::BucketError;
 use blockraft_transport_quic::ClientName;
-use blockraft_wire::client::{BucketAnswer, BucketOperation, GiveUpReason, Refusal, Response, RetryElsewhereReason};
+use blockraft_protocol::client::{BucketAnswer, BucketOperation, GiveUpReason, Refusal, Response, RetryElsewhereReason};
 
 use crate::operations::{ADMINISTRATOR, elsewhere};
 use crate::served::Served;

@@ -2,7 +2,7 @@
 
 use blockraft_types::frames::frame::{EncodeError, Frame};
 use blockraft_transport_quic::ClientName;
-use blockraft_wire::client::{DUMP_BYTES_MAX, DumpOperation, GiveUpReason, Refusal, Response, RetryLaterReason};
+use blockraft_protocol::client::{DUMP_BYTES_MAX, DumpOperation, GiveUpReason, Refusal, Response, RetryLaterReason};
 
 use crate::answer_room::Share;
 use crate::operations::{ADMINISTRATOR, unread};

@@ -5,8 +5,8 @@ use blockraft_catalog::PinRoot;
 use blockraft_node::{CollectError, Consistency as NodeConsistency, ImportError};
 use blockraft_transport_quic::ClientName;
 use blockraft_types::{ImportId, Position, Turn};
-use blockraft_wire::client::graph::{CollectPurpose, CollectionMode, GraphAnswer, GraphOperation, Survey};
-use blockraft_wire::client::{GiveUpReason, GraphChange, GraphRequest, GraphResponse, Refusal};
+use blockraft_protocol::client::graph::{CollectPurpose, CollectionMode, GraphAnswer, GraphOperation, Survey};
+use blockraft_protocol::client::{GiveUpReason, GraphChange, GraphRequest, GraphResponse, Refusal};
 
 use crate::actions;
 use crate::lifetimes;

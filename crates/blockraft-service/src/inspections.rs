@@ -3,7 +3,7 @@
 use blockraft_types::frames::frame::{EncodeError, Frame};
 use blockraft_node::{CatalogAudit, Node, ReadError};
 use blockraft_transport_quic::ClientName;
-use blockraft_wire::client::{GiveUpReason, Inspection, InspectionAnswer, Refusal, Response, ScrubCursor, ScrubPage};
+use blockraft_protocol::client::{GiveUpReason, Inspection, InspectionAnswer, Refusal, Response, ScrubCursor, ScrubPage};
 
 use crate::operations::ADMINISTRATOR;
 use crate::served::Served;

@@ -3,8 +3,8 @@
 use blockraft_blocks::Cid;
 use blockraft_node::PinError;
 use blockraft_types::Turn;
-use blockraft_wire::client::reference::KeptVersions;
-use blockraft_wire::client::{GraphAnswer, PinEdit, PinOptions, PinTerms};
+use blockraft_protocol::client::reference::KeptVersions;
+use blockraft_protocol::client::{GraphAnswer, PinEdit, PinOptions, PinTerms};
 
 use crate::operations::unread;
 use crate::owners::{over_quota, pin_set};

@@ -9,7 +9,7 @@ use blockraft_node::{
 };
 use blockraft_transport_quic::ClientName;
 use blockraft_types::{Position, Turn};
-use blockraft_wire::client::{
+use blockraft_protocol::client::{
     Answer, ChangeMembersOutcome, Consistency, Cursor, DeleteOutcome, Found, GiveUpReason, LeaderHint, ListedBlock,
     Operation, Presence, PutOutcome, Refusal, Request, Response, RetryElsewhereReason, RetryLaterReason,
     UnverifiedBlock,

@@ -6,8 +6,8 @@ use blockraft_blocks::Multihash;
 use blockraft_catalog as catalog;
 use blockraft_node::{Consistency, Covering, PinInfo};
 use blockraft_types::Position;
-use blockraft_wire::client::graph::{CoveringPin, NAMED_PINS_MAX, NamedPin, Note, PINS_MAX, Pin, PinId};
-use blockraft_wire::client::{GiveUpReason, GraphAnswer, PinRows, PinSearch, Refusal};
+use blockraft_protocol::client::graph::{CoveringPin, NAMED_PINS_MAX, NamedPin, Note, PINS_MAX, Pin, PinId};
+use blockraft_protocol::client::{GiveUpReason, GraphAnswer, PinRows, PinSearch, Refusal};
 
 use crate::operations::unread;
 use crate::owners::pin_set;

@@ -1,7 +1,7 @@
 //! Reads the blocks of a get.
 
 use blockraft_node::{BucketPhase, ReadBatch, ReadError};
-use blockraft_wire::client::Found;
+use blockraft_protocol::client::Found;
 use futures::future::join_all;
 
 use crate::served::Served;

@@ -4,8 +4,8 @@ use blockraft_catalog as catalog;
 use blockraft_catalog::{Label, Reserved, Target};
 use blockraft_node::{PublishError, ReferenceError};
 use blockraft_types::{ImportId, Position, Turn};
-use blockraft_wire::client::reference::{ListedReference, REFERENCES_MAX, Reference, ReferenceChange, Setting};
-use blockraft_wire::client::{Consistency, GiveUpReason, GraphAnswer, Refusal};
+use blockraft_protocol::client::reference::{ListedReference, REFERENCES_MAX, Reference, ReferenceChange, Setting};
+use blockraft_protocol::client::{Consistency, GiveUpReason, GraphAnswer, Refusal};
 
 use crate::operations::{at, unread};
 use crate::pinning::{Done, undone};

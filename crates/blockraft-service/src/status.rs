@@ -1,6 +1,6 @@
 //! The node's status in wire format.
 
-use blockraft_wire::client::NodeStatus;
+use blockraft_protocol::client::NodeStatus;
 use futures::future::join_all;
 
 use crate::served::Served;

@@ -10,10 +10,10 @@ use blockraft_node::swarm::{FetchError, FetchRequest, Publishing, Swarm, SwarmEr
 use blockraft_node::{Consistency, PinError, PinInfo, PinOptions, PinState, ReadError, WriteError};
 use blockraft_transport_quic::ClientName;
 use blockraft_types::Position;
-use blockraft_wire::client::swarm::{
+use blockraft_protocol::client::swarm::{
     ASKED_MAX, FetchPhase, FetchStatus, IpnsKey, KEYS_MAX, PrivateKey, SwarmAnswer, SwarmFault, SwarmOperation,
 };
-use blockraft_wire::client::{GiveUpReason, PinTerms, Refusal, Response};
+use blockraft_protocol::client::{GiveUpReason, PinTerms, Refusal, Response};
 
 use crate::actions;
 use crate::operations::{ADMINISTRATOR, unread, unwritten};

@@ -25,7 +25,7 @@ use blockraft_transport::limits::BULK_HEADER_BYTES_MAX;
 use blockraft_transport::{Network, Peer, Transport};
 use blockraft_transport_quic::ClientName;
 use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId, Position};
-use blockraft_wire::client::{
+use blockraft_protocol::client::{
     Answer, Consistency, Found, GiveUpReason, GroupStatus, Operation, Presence, PutOutcome, PutProgress,
     PutProgressRequest, Refusal, Request, Reserve, Response,
 };

@@ -3,7 +3,7 @@
 //! A [`frame`] consists of a versioned prelude, a postcard header and raw bodies. The crate defines the consensus
 //! messages ([`raft`]) and the other requests between nodes ([`node`]).
 //!
-//! Layer 1, built on `blockraft-types` alone. `blockraft-wire` re-exports these modules, adds the block store's client
+//! Layer 1, built on `blockraft-types` alone. `blockraft-protocol` re-exports these modules, adds the block store's client
 //! protocol, and holds the golden bytes and the fuzz targets of both crates.
 //!
 //! Decoding never panics: any input yields a value or a [`DecodeError`]. Lengths are checked against the [`Limits`] of
@@ -11,7 +11,7 @@
 
 mod budget;
 
-// Public only for `blockraft-wire`, without a promise of stability.
+// Public only for `blockraft-protocol`, without a promise of stability.
 #[doc(hidden)]
 pub mod bounded;
 #[doc(hidden)]

@@ -11,7 +11,7 @@ use blockraft_catalog::reference::HISTORY_MAX;
 use blockraft_client::{Client, Consistency, NamedPin};
 use blockraft_input::shell::{quoted, word};
 use blockraft_input::shown::escaped;
-use blockraft_wire::client::PinSearch;
+use blockraft_protocol::client::PinSearch;
 
 use crate::commands::pin::outcome::extent_name;
 use crate::output::{Format, Output};

@@ -132,7 +132,7 @@ const BARE: &[&str] = &[
     "blockraft-types",
     "blockraft-core",
     "blockraft-frames",
-    "blockraft-wire",
+    "blockraft-protocol",
     "blockraft-log",
     "blockraft-transport",
     "blockraft-blocks",

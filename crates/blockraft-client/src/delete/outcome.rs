@@ -1,7 +1,7 @@
 //! The outcomes of a delete.
 
 use blockraft_types::NodeId;
-use blockraft_wire::client::GiveUpReason;
+use blockraft_protocol::client::GiveUpReason;
 use thiserror::Error;
 
 use crate::unavailable::Unavailable;

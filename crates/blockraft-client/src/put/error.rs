@@ -5,7 +5,7 @@ use std::sync::Arc;
 use blockraft_blocks::Multihash;
 use blockraft_types::frames::EncodeError;
 use blockraft_types::NodeId;
-use blockraft_wire::client::GiveUpReason;
+use blockraft_protocol::client::GiveUpReason;
 use thiserror::Error;
 
 use crate::unavailable::Unavailable;

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use blockraft_blocks::{Block, HashCode, Multihash};
 use blockraft_types::{NodeId, Turn};
-use blockraft_wire::client::{Answer, GiveUpReason, Operation, PutOutcome};
+use blockraft_protocol::client::{Answer, GiveUpReason, Operation, PutOutcome};
 use futures::future::join_all;
 use tokio::time::{Instant, timeout};
 

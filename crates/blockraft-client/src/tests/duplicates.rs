@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use blockraft_blocks::{Block, HashCode, Multihash};
-use blockraft_wire::client::{Answer, GiveUpReason, Operation, PutOutcome, Refusal, Request, UnverifiedBlock};
+use blockraft_protocol::client::{Answer, GiveUpReason, Operation, PutOutcome, Refusal, Request, UnverifiedBlock};
 use tokio::time::Instant;
 
 use crate::config::ClientOptions;

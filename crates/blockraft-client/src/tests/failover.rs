@@ -2,7 +2,7 @@ use std::time::Duration;
 
 use blockraft_blocks::{Block, HashCode};
 use blockraft_types::NodeId;
-use blockraft_wire::client::{Consistency, GiveUpReason, Refusal, RetryElsewhereReason, RetryLaterReason};
+use blockraft_protocol::client::{Consistency, GiveUpReason, Refusal, RetryElsewhereReason, RetryLaterReason};
 use tokio::time::{Instant, advance};
 
 use crate::put::{OnUnknown, PutError};
@@ -256,7 +256,7 @@ async fn each_request_carries_the_highest_position_seen() {
         index = if index == 10 { 30 } else { 20 };
         answered(
             index,
-            blockraft_wire::client::Answer::Stat { presences: vec![blockraft_wire::client::Presence::Absent] },
+            blockraft_protocol::client::Answer::Stat { presences: vec![blockraft_protocol::client::Presence::Absent] },
         )
     };
     let nodes = Cluster::new(scripts([Box::new(moving), Box::new(honest(5, &[]))]));

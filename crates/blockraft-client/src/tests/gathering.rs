@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use blockraft_blocks::{Block, HashCode};
-use blockraft_wire::client::{Operation, PutOutcome, Refusal, Request, Response, RetryLaterReason};
+use blockraft_protocol::client::{Operation, PutOutcome, Refusal, Request, Response, RetryLaterReason};
 use futures::future::join_all;
 use tokio::time::{Instant, timeout};
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use blockraft_blocks::{Block, HashCode};
 use blockraft_types::{NodeId, Term};
-use blockraft_wire::client::{
+use blockraft_protocol::client::{
     Answer, Consistency, Operation, PutOutcome, Refusal, Request, Response, RetryLaterReason,
 };
 use futures::future::join_all;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use blockraft_types::{MembershipChange, NodeId};
-use blockraft_wire::client::{Answer, ChangeMembersOutcome, Operation, Request};
+use blockraft_protocol::client::{Answer, ChangeMembersOutcome, Operation, Request};
 use tokio::task::yield_now;
 use tokio::time::advance;
 

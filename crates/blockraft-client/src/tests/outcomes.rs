@@ -4,7 +4,7 @@ use blockraft_blocks::limits::BLOCK_BYTES_MAX;
 use blockraft_blocks::{Block, Cid, HashCode};
 use blockraft_types::session::UNANSWERED_MAX;
 use blockraft_types::{NodeId, Turn};
-use blockraft_wire::client::{Answer, GiveUpReason, Operation, PutOutcome, Refusal, Request, RetryLaterReason};
+use blockraft_protocol::client::{Answer, GiveUpReason, Operation, PutOutcome, Refusal, Request, RetryLaterReason};
 use tokio::time::{Instant, timeout};
 
 use crate::config::ClientOptions;
@@ -219,7 +219,7 @@ async fn a_block_longer_than_any_format_is_refused_here() {
 
 #[tokio::test(start_paused = true)]
 async fn a_delete_of_what_a_pin_holds_is_an_error_by_that_name() {
-    let held = || answered(1, Answer::Delete { outcomes: vec![blockraft_wire::client::DeleteOutcome::HeldByPin] });
+    let held = || answered(1, Answer::Delete { outcomes: vec![blockraft_protocol::client::DeleteOutcome::HeldByPin] });
     let nodes = Cluster::new(scripts([Box::new(move |request| match &request.operation {
         Operation::DeleteInSession { .. } => held(),
         _ => honest(1, &[])(request),

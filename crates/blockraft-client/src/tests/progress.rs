@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use blockraft_blocks::{Block, HashCode};
 use blockraft_files::BlockAccess;
-use blockraft_wire::client::{Answer, Consistency, Found, Operation, PutOutcome, Refusal, Request, Response};
+use blockraft_protocol::client::{Answer, Consistency, Found, Operation, PutOutcome, Refusal, Request, Response};
 use tokio::time::Instant;
 
 use crate::access::ClientAccess;

@@ -7,7 +7,7 @@ use blockraft_transport_quic::{
     AdmitAll, Authority, ClientListener, QuicConfig, QuicLimits, QuicTransport, ResetKey, Subject,
 };
 use blockraft_types::{BootNonce, ClusterId, Incarnation, NodeId};
-use blockraft_wire::client::{Answer, Consistency, Request, Response};
+use blockraft_protocol::client::{Answer, Consistency, Request, Response};
 use tokio::time::{Instant, sleep};
 
 use crate::client::{Client, ConnectError};

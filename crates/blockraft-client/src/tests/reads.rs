@@ -1,5 +1,5 @@
 use blockraft_blocks::{Block, Cid, HashCode, Multihash};
-use blockraft_wire::client::{Answer, Consistency, Cursor, Found, ListedBlock, Operation, Request};
+use blockraft_protocol::client::{Answer, Consistency, Cursor, Found, ListedBlock, Operation, Request};
 use bytes::Bytes;
 use futures::TryStreamExt;
 
@@ -40,7 +40,7 @@ async fn an_unreadable_copy_is_asked_for_elsewhere_and_the_others_are_kept() {
     let mut all = honest(1, &blocks);
     let partly = move |request: &Request| {
         let reply = all(request);
-        let Reply::Answer(blockraft_wire::client::Response::Answered { answer: Answer::Get { mut blocks }, .. }) =
+        let Reply::Answer(blockraft_protocol::client::Response::Answered { answer: Answer::Get { mut blocks }, .. }) =
             reply
         else {
             panic!("only gets are expected")
@@ -63,7 +63,7 @@ async fn an_unreadable_copy_is_asked_for_elsewhere_and_the_others_are_kept() {
 fn terse(blocks: &[Block]) -> impl FnMut(&Request) -> Reply + Send + 'static + use<> {
     let mut all = honest(1, blocks);
     move |request| {
-        let Reply::Answer(blockraft_wire::client::Response::Answered { answer: Answer::Get { mut blocks }, .. }) =
+        let Reply::Answer(blockraft_protocol::client::Response::Answered { answer: Answer::Get { mut blocks }, .. }) =
             all(request)
         else {
             panic!("only gets are expected")

@@ -2,8 +2,8 @@
 
 use blockraft_blocks::Codec;
 use blockraft_types::NodeId;
-use blockraft_wire::client::reference::NAME_BYTES_MAX;
-use blockraft_wire::client::{BucketOperation, Consistency, ReferenceChange};
+use blockraft_protocol::client::reference::NAME_BYTES_MAX;
+use blockraft_protocol::client::{BucketOperation, Consistency, ReferenceChange};
 
 use super::scripted::{Cluster, block, honest};
 use crate::pins::GraphError;

@@ -13,8 +13,8 @@ use async_trait::async_trait;
 use blockraft_blocks::{Block, HashCode};
 use blockraft_transport_quic::{ConnectError, RequestError};
 use blockraft_types::{ClusterId, GroupId, Incarnation, LogIndex, NodeId, Position, Role, SessionId, Term};
-use blockraft_wire::client::swarm::{SwarmAnswer, SwarmOperation};
-use blockraft_wire::client::{
+use blockraft_protocol::client::swarm::{SwarmAnswer, SwarmOperation};
+use blockraft_protocol::client::{
     Answer, BucketAnswer, BucketOperation, BucketStatus, Connection, Found, GiveUpReason, GraphRequest, GroupStatus,
     Inspection, InspectionAnswer, MemberKind, MemberStatus, NodeStatus, Operation, PutOutcome, PutProgress,
     PutProgressRequest, Refusal, Request, Response,
@@ -363,7 +363,7 @@ pub(super) fn honest(index: u64, blocks: &[Block]) -> impl FnMut(&Request) -> Re
 }
 
 fn answer(operation: &Operation, blocks: &BTreeMap<blockraft_blocks::Multihash, Bytes>) -> Answer {
-    use blockraft_wire::client::{DeleteOutcome, ListedBlock, Presence};
+    use blockraft_protocol::client::{DeleteOutcome, ListedBlock, Presence};
     let find = |multihash| blocks.get(multihash).cloned();
     match operation {
         Operation::Put { blocks } | Operation::PutInSession { blocks, .. } => {
@@ -389,7 +389,7 @@ fn answer(operation: &Operation, blocks: &BTreeMap<blockraft_blocks::Multihash, 
             };
             let page: Vec<_> = rest.by_ref().take((*limit).min(2) as usize).map(listed).collect();
             let next = rest.peek().and(page.last());
-            let next = next.map(|last| blockraft_wire::client::Cursor { after: last.multihash, position: at(1) });
+            let next = next.map(|last| blockraft_protocol::client::Cursor { after: last.multihash, position: at(1) });
             Answer::List { blocks: page, next }
         }
         Operation::OpenSession => Answer::SessionOpened { session: SessionId { opened: LogIndex(1), number: 0 } },

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use blockraft_blocks::{Block, HashCode};
-use blockraft_wire::client::{GiveUpReason, Operation, PutOutcome, Refusal, Request, Response, RetryLaterReason};
+use blockraft_protocol::client::{GiveUpReason, Operation, PutOutcome, Refusal, Request, Response, RetryLaterReason};
 use futures::future::join_all;
 use tokio::time::Instant;
 

@@ -5,11 +5,11 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use blockraft_types::{LogIndex, NodeId};
-use blockraft_wire::client::graph::PinId;
-use blockraft_wire::client::swarm::{
+use blockraft_protocol::client::graph::PinId;
+use blockraft_protocol::client::swarm::{
     FetchPhase, FetchStatus, IpnsKey, KEYS_MAX, PrivateKey, SwarmAnswer, SwarmFault, SwarmOperation,
 };
-use blockraft_wire::client::{PinOptions, Request};
+use blockraft_protocol::client::{PinOptions, Request};
 use tokio::time::Instant;
 
 use crate::key_set::{KeySet, RecordTimes};

@@ -1,8 +1,8 @@
 //! Whether node 1, which leads, can stop.
 
 use blockraft_types::{LogIndex, NodeId, Term};
-use blockraft_wire::client::MemberKind::{self, Joining, Learner, Leaving, Voter};
-use blockraft_wire::client::StoreHealth;
+use blockraft_protocol::client::MemberKind::{self, Joining, Learner, Leaving, Voter};
+use blockraft_protocol::client::StoreHealth;
 
 use crate::tests::cluster::{LAST, LOST_TAIL, attach, cluster, disconnect, group, health, report, set_clock, stop};
 use crate::{Observations, StopVerdict, Verdict, can_stop};

@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use blockraft_types::{ClusterId, GroupId, Incarnation, LogIndex, LostTail, NodeId, Position, Role, Term};
-use blockraft_wire::client::{
+use blockraft_protocol::client::{
     BucketMember, BucketStatus, Connection, GroupStatus, MemberKind, MemberReport, MemberStatus, NodeHealth,
     NodeStatus, PeerReport, StoreHealth,
 };

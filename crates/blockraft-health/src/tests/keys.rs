@@ -1,8 +1,8 @@
 //! IPNS keys that no member has, or only one.
 
 use blockraft_types::NodeId;
-use blockraft_wire::client::MemberKind::Voter;
-use blockraft_wire::client::{KeyReport, LackingKey};
+use blockraft_protocol::client::MemberKind::Voter;
+use blockraft_protocol::client::{KeyReport, LackingKey};
 
 use crate::tests::cluster::{LAST, cluster, report, stop};
 use crate::{NextStep, Observations, State, StopVerdict, Verdict, can_stop};

@@ -1,7 +1,7 @@
 //! Members' names in the verdict and in the reasons against a stop.
 
 use blockraft_types::NodeId;
-use blockraft_wire::client::MemberKind::{Learner, Voter};
+use blockraft_protocol::client::MemberKind::{Learner, Voter};
 
 use crate::tests::cluster::{LAST, cluster, lose};
 use crate::{Names, NoReport, StopVerdict, Verdict, can_stop_named};

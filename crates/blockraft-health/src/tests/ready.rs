@@ -1,7 +1,7 @@
 //! Whether a follower of three voters is ready.
 
 use blockraft_types::NodeId;
-use blockraft_wire::client::{Connection, MemberKind, StoreHealth};
+use blockraft_protocol::client::{Connection, MemberKind, StoreHealth};
 
 use crate::ReadyFacts;
 use crate::tests::cluster::{cluster, group};

@@ -1,8 +1,8 @@
 //! Whether node 3 can be removed.
 
 use blockraft_types::{LogIndex, NodeId};
-use blockraft_wire::client::MemberKind::Voter;
-use blockraft_wire::client::{KeyReport, LackingKey};
+use blockraft_protocol::client::MemberKind::Voter;
+use blockraft_protocol::client::{KeyReport, LackingKey};
 
 use crate::RemovalVerdict::{LastCopy, Safe, Undecided};
 use crate::tests::cluster::{LAST, cluster, group, health, report, stop};

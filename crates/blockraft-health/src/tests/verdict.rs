@@ -1,8 +1,8 @@
 //! The verdict, the tolerated failures and the next step in each state.
 
 use blockraft_types::{LogIndex, NodeId};
-use blockraft_wire::client::MemberKind::{self, Joining, Learner, Leaving, Voter};
-use blockraft_wire::client::{CatalogAlarm, CatalogAudit, StoreHealth};
+use blockraft_protocol::client::MemberKind::{self, Joining, Learner, Leaving, Voter};
+use blockraft_protocol::client::{CatalogAlarm, CatalogAudit, StoreHealth};
 
 use crate::NextStep::{
     self, AddLostContent, Admit, AdoptBucket, AwaitElection, AwaitHealth, CheckAgain, CheckDisk, CheckLog,

@@ -7,7 +7,7 @@ use blockraft_health::{State, Verdict};
 use blockraft_node::swarm::{FetchCounts, SwarmStatus};
 use blockraft_node::{BucketStatus, CatalogAudit, CertificateEnds, NodeHealth, ScrubStatus, Status, StoreStatus};
 use blockraft_types::Role;
-use blockraft_wire::client::{Histogram, PutTimes};
+use blockraft_protocol::client::{Histogram, PutTimes};
 
 use crate::dropped_log_lines::dropped_log_lines;
 use crate::metrics::text::{Kind, Page};

@@ -2,7 +2,7 @@
 
 use blockraft_health::{Names, Observations, Verdict, member_problems};
 use blockraft_types::NodeId;
-use blockraft_wire::client::{Connection, MemberReport};
+use blockraft_protocol::client::{Connection, MemberReport};
 use serde_json::{Value, json};
 
 pub(super) fn describe(seen: &Observations, names: &Names) -> Value {

@@ -9,7 +9,7 @@ use blockraft_catalog::{
 };
 use blockraft_exchange::{Input, Sealed};
 use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, Membership, Position, Term};
-use blockraft_wire::snapshot::encode_rows;
+use blockraft_protocol::snapshot::encode_rows;
 
 use super::*;
 use crate::marker_row::needs_no_payload;

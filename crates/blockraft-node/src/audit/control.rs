@@ -5,7 +5,7 @@ use blockraft_catalog::{GraphCommand, GraphOutcome, Missing, ReferenceChange, Ve
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
 use blockraft_types::NodeId;
-use blockraft_wire::client::{AuditScope, CatalogAudit};
+use blockraft_protocol::client::{AuditScope, CatalogAudit};
 
 use crate::audit::records::Records;
 use crate::node::Node;

@@ -12,7 +12,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_types::{NodeId, Role};
-use blockraft_wire::client::{AuditFinding, AuditScope, CatalogAudit};
+use blockraft_protocol::client::{AuditFinding, AuditScope, CatalogAudit};
 use tokio::time::{Instant, timeout};
 use tracing::{debug, error, info};
 

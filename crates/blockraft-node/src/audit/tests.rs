@@ -10,7 +10,7 @@ use blockraft_member::config::{Identity, NodeConfig};
 use blockraft_table::{Change, KeyRange, WriteBatch};
 use blockraft_transport::{Network, Peer, Transport};
 use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
-use blockraft_wire::client::{AuditFinding, AuditScope, CatalogAlarm, CatalogAudit, DumpOperation};
+use blockraft_protocol::client::{AuditFinding, AuditScope, CatalogAlarm, CatalogAudit, DumpOperation};
 use futures::future::join_all;
 
 use crate::audit::records::fault_among;

@@ -9,7 +9,7 @@ use blockraft_cold::{ColdError, ColdPolicy, Folder, Rows};
 use blockraft_input::shell::ShellCommand;
 use blockraft_member::consistency::Consistency;
 use blockraft_types::NodeId;
-use blockraft_wire::client::{BucketOperation, BucketStatus};
+use blockraft_protocol::client::{BucketOperation, BucketStatus};
 use futures::future::{BoxFuture, join};
 use thiserror::Error;
 use tokio::time::{Instant, sleep, timeout};

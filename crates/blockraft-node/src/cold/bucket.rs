@@ -10,7 +10,7 @@ use blockraft_catalog::cold::{Pack, Tier};
 use blockraft_cold::{ColdError, ColdPolicy, Folder, Gauge};
 use blockraft_objects::{ErrorKind, ObjectError, ObjectStore};
 use blockraft_types::ClusterId;
-use blockraft_wire::client::BucketTraffic;
+use blockraft_protocol::client::BucketTraffic;
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, timeout};

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use blockraft_objects::{ErrorKind, ObjectError, ObjectInfo, ObjectStore};
-use blockraft_wire::client::BucketTraffic;
+use blockraft_protocol::client::BucketTraffic;
 use bytes::Bytes;
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};

@@ -1,7 +1,7 @@
 //! The status of the bucket, as one node sees it.
 
 use blockraft_catalog::cold::{Phase, Tier};
-use blockraft_wire::client::{BucketMember, BucketPhase, BucketStatus};
+use blockraft_protocol::client::{BucketMember, BucketPhase, BucketStatus};
 
 use crate::node::Node;
 

@@ -2,7 +2,7 @@
 
 use blockraft_blocks::Multihash;
 use blockraft_cold::ColdError;
-use blockraft_wire::client::{DumpAnswer, DumpOperation};
+use blockraft_protocol::client::{DumpAnswer, DumpOperation};
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use tokio::sync::oneshot;

@@ -9,7 +9,7 @@ use blockraft_files::{BlockAccess, EntryKind, Keeping};
 use blockraft_member::consistency::Consistency;
 use blockraft_member::folders_course::{CommitAnswer, FoldersCourse, Step, Way};
 use blockraft_member::write_error::WriteError;
-use blockraft_wire::client::PinOptions;
+use blockraft_protocol::client::PinOptions;
 use bytes::Bytes;
 use futures::future::{BoxFuture, try_join_all};
 use thiserror::Error;

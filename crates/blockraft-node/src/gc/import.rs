@@ -8,7 +8,7 @@ use blockraft_catalog::{
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
 use blockraft_types::{ImportId, Turn};
-use blockraft_wire::client::OpenImport;
+use blockraft_protocol::client::OpenImport;
 use thiserror::Error;
 use tokio::time::sleep;
 use tracing::{info, warn};

@@ -8,7 +8,7 @@ use blockraft_catalog::{AsOf, CatalogReader, Command, ImportHolder, Imports, Req
 use blockraft_member::import_watch::ImportWatch;
 use blockraft_member::write_error::WriteError;
 use blockraft_types::{ImportId, LogIndex, Role};
-use blockraft_wire::client::OpenImport;
+use blockraft_protocol::client::OpenImport;
 use parking_lot::Mutex;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 use tracing::{debug, info, warn};

@@ -12,7 +12,7 @@ use blockraft_catalog::ClusterVersion;
 use blockraft_catalog::{AsOf, CatalogReader, Owner, RowPage, Waste};
 use blockraft_member::consistency::Consistency;
 use blockraft_types::LogIndex;
-use blockraft_wire::client::graph::Sweep;
+use blockraft_protocol::client::graph::Sweep;
 
 use crate::gc::sweep::{CollectError, Collected};
 use crate::node::Node;

@@ -4,7 +4,7 @@ use blockraft_blocks::Multihash;
 use blockraft_catalog::{AsOf, CatalogReader, GraphCommand, GraphOutcome, Names, RowPage};
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
-use blockraft_wire::client::graph::Sweep;
+use blockraft_protocol::client::graph::Sweep;
 use futures::future::BoxFuture;
 use thiserror::Error;
 

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use blockraft_driver::InForce;
 use blockraft_transport::Transport;
 use blockraft_types::NodeId;
-use blockraft_wire::client::ClusterTime;
+use blockraft_protocol::client::ClusterTime;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
@@ -119,7 +119,7 @@ const TOLERANCE_MS: u64 = 2_000;
 
 #[cfg(test)]
 mod tests {
-    use blockraft_wire::client::ClusterTime;
+    use blockraft_protocol::client::ClusterTime;
 
     use super::median;
 

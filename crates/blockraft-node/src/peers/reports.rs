@@ -3,7 +3,7 @@
 use blockraft_types::frames::Kind;
 use blockraft_types::frames::frame::{self, DecodeError, EncodeError};
 use blockraft_types::NodeId;
-use blockraft_wire::client::MemberReport;
+use blockraft_protocol::client::MemberReport;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -74,7 +74,7 @@ pub(crate) const REQUESTS_MAX: usize = 64;
 #[cfg(test)]
 mod tests {
     use blockraft_types::{ClusterId, Incarnation, NodeId};
-    use blockraft_wire::client::{MemberReport, NodeStatus};
+    use blockraft_protocol::client::{MemberReport, NodeStatus};
 
     use super::{ReportMail, encode};
 

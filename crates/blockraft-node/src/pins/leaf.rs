@@ -4,7 +4,7 @@ use blockraft_blocks::{Block, Cid};
 use blockraft_catalog::{GraphOutcome, PinRoot, RequestCommand};
 use blockraft_files::dag::links::{LinksLimits, links};
 use blockraft_member::write_error::WriteError;
-use blockraft_wire::client::PinOptions;
+use blockraft_protocol::client::PinOptions;
 
 use crate::node::Node;
 use crate::pins::options::new_pin;

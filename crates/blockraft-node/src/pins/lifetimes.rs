@@ -8,7 +8,7 @@ use blockraft_catalog::{
 };
 use blockraft_member::consistency::Consistency;
 use blockraft_types::{Position, Turn};
-use blockraft_wire::client::{PinOptions, UnpinOptions};
+use blockraft_protocol::client::{PinOptions, UnpinOptions};
 
 use crate::answer::Answer;
 use crate::node::Node;

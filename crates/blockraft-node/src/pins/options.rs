@@ -4,8 +4,8 @@ use core::fmt::Display;
 use std::collections::BTreeMap;
 
 use blockraft_catalog::{Label, NewPin, Notes, PinMode, PinModes, PinNames, PinRoot, PinSelection};
-use blockraft_wire::client::graph::{Note, PinExtent};
-use blockraft_wire::client::{PinOptions, UnpinExtents, UnpinNames, UnpinOptions};
+use blockraft_protocol::client::graph::{Note, PinExtent};
+use blockraft_protocol::client::{PinOptions, UnpinExtents, UnpinNames, UnpinOptions};
 
 use crate::pins::graph::PinError;
 

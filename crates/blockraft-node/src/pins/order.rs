@@ -8,7 +8,7 @@ use blockraft_catalog::settings_records::DENYLIST_PIN;
 use blockraft_catalog::{FOLDERS_PIN, Label, Notes, ORDER_NOTE, PinId, PinRoot};
 use blockraft_member::write_error::WriteError;
 use blockraft_types::LogIndex;
-use blockraft_wire::client::graph::PinExtent;
+use blockraft_protocol::client::graph::PinExtent;
 use thiserror::Error;
 
 use crate::pins::graph::PinError;

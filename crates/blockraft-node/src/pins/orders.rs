@@ -9,7 +9,7 @@ use blockraft_catalog::{
 use blockraft_input::size::human;
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
-use blockraft_wire::client::graph::PinExtent;
+use blockraft_protocol::client::graph::PinExtent;
 
 use crate::charge_error::{QUOTA_ADVICE, usage_in_words};
 use crate::pins::attempt::refusal;

@@ -2,7 +2,7 @@
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::{GradualPin, Label, ListedPin, Notes, Owner, PinId, PinMode, PinPhase, PinRoot, Vertex};
-use blockraft_wire::client::graph::{PinExtent, PinProgress};
+use blockraft_protocol::client::graph::{PinExtent, PinProgress};
 
 use crate::pins::options::{ORDER_NOTE, extent_of};
 

@@ -15,7 +15,7 @@ use blockraft_catalog::{
 use blockraft_keeper::Rows;
 use blockraft_member::write_error::WriteError;
 use blockraft_types::{Position, Turn};
-use blockraft_wire::client::PinOptions;
+use blockraft_protocol::client::PinOptions;
 use futures::future::BoxFuture;
 
 use crate::node::Node;

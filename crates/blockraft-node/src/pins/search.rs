@@ -5,7 +5,7 @@ use core::time::Duration;
 use blockraft_blocks::Cid;
 use blockraft_catalog::{CatalogReader, PinId, PinNames, PinPage, PinPlace, PinQuery, PinRoot};
 use blockraft_member::consistency::Consistency;
-use blockraft_wire::client::{PinRow, PinRows, PinSearch};
+use blockraft_protocol::client::{PinRow, PinRows, PinSearch};
 use tokio::time::{Instant, timeout_at};
 
 use crate::answer::Answer;

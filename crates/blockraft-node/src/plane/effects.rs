@@ -23,7 +23,7 @@ use blockraft_member::pacing::rounds::SMALL_BYTES_MAX;
 use blockraft_member::snapshot::{Job, sent_row};
 use blockraft_transport::{Bulk, Transport};
 use blockraft_types::{BodyDigest, NodeId, RemoteTicket};
-use blockraft_wire::snapshot::{SnapshotRow, encode_rows};
+use blockraft_protocol::snapshot::{SnapshotRow, encode_rows};
 use bytes::Bytes;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, timeout};

@@ -2,7 +2,7 @@
 
 use blockraft_catalog::{Lack, Missing, PinMode, Vertex};
 use blockraft_member::consistency::Consistency;
-use blockraft_wire::client::PinOutcome;
+use blockraft_protocol::client::PinOutcome;
 use futures::future::join_all;
 
 use crate::node::Node;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use blockraft_blocks::{HashCode, Multihash};
-use blockraft_wire::client::NodeHealth;
+use blockraft_protocol::client::NodeHealth;
 use tracing::{info, warn};
 
 use crate::runtime;

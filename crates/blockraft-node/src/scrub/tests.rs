@@ -13,7 +13,7 @@ use blockraft_member::consistency::Consistency;
 use blockraft_test_inputs::check_parser;
 use blockraft_transport::{Network, Peer, Transport};
 use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
-use blockraft_wire::client::NodeHealth;
+use blockraft_protocol::client::NodeHealth;
 use futures::future::join_all;
 use parking_lot::Mutex;
 use tokio::time::Instant;

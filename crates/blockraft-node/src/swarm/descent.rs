@@ -9,7 +9,7 @@ use blockraft_blocks::{Block, Cid};
 use blockraft_catalog::{Links, PinRoot, Vertex};
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
-use blockraft_wire::client::graph::PinExtent;
+use blockraft_protocol::client::graph::PinExtent;
 use futures::StreamExt;
 use futures::future::join_all;
 use futures::stream::FuturesUnordered;

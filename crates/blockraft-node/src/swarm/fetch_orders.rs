@@ -9,7 +9,7 @@ use blockraft_catalog::PinId;
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
 use blockraft_types::NodeId;
-use blockraft_wire::client::PinOptions;
+use blockraft_protocol::client::PinOptions;
 use thiserror::Error;
 use tokio::time::timeout;
 

@@ -3,7 +3,7 @@
 use blockraft_catalog::{Label, Reserved};
 use blockraft_member::consistency::Consistency;
 use blockraft_types::NodeId;
-use blockraft_wire::client::{KeyReport, LackingKey};
+use blockraft_protocol::client::{KeyReport, LackingKey};
 use multibase::Base;
 use tokio::sync::mpsc;
 use tokio::time::timeout;

@@ -6,7 +6,7 @@ use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_catalog::{Owner, OwnerUpdate};
 use blockraft_files::{AccessError, BlockAccess};
 use blockraft_member::consistency::Consistency;
-use blockraft_wire::client::PinOptions;
+use blockraft_protocol::client::PinOptions;
 
 use super::{Upload, UploadKind};
 use crate::account::Account;

@@ -7,7 +7,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_driver::WriteTimer;
-use blockraft_wire::client::{Histogram, PutTimes, StageTimes};
+use blockraft_protocol::client::{Histogram, PutTimes, StageTimes};
 use tokio::time::{Instant, sleep};
 use tracing::{debug, info};
 

@@ -9,7 +9,7 @@ use blockraft_catalog::dump::LAST_BACKUP;
 use blockraft_client::status::furthest;
 use blockraft_client::{Client, Consistency, GraphError, ReferenceChange};
 use blockraft_types::{ClusterId, NodeId};
-use blockraft_wire::client::{DumpAnswer, DumpOperation};
+use blockraft_protocol::client::{DumpAnswer, DumpOperation};
 use bytes::Bytes;
 use tokio::task::spawn_blocking;
 

@@ -14,7 +14,7 @@ use blockraft_http::{ActiveDenylist, Hosts};
 use blockraft_node::settings_gate::{SETTINGS, SettingsWatch};
 use blockraft_node::{ColdPolicy, Consistency, Node, ReadError};
 use blockraft_types::LogIndex;
-use blockraft_wire::client::SettingStatus;
+use blockraft_protocol::client::SettingStatus;
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::task::{spawn_blocking, yield_now};
 use tokio::time::{Instant, timeout};

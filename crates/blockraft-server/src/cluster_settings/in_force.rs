@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use blockraft_client::Client;
 use blockraft_types::NodeId;
-use blockraft_wire::client::SettingStatus;
+use blockraft_protocol::client::SettingStatus;
 use futures::future::join_all;
 use tokio::time::{Instant, sleep};
 

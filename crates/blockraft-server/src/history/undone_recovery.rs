@@ -14,7 +14,7 @@ use blockraft_node::Node;
 use blockraft_transport::PeerAddress;
 use blockraft_transport_quic::{ClientConnection, Credentials};
 use blockraft_types::NodeId;
-use blockraft_wire::client::{Inspection, InspectionAnswer, MemberReport};
+use blockraft_protocol::client::{Inspection, InspectionAnswer, MemberReport};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use tokio::task::spawn_blocking;
@@ -156,7 +156,7 @@ const MEMBERS_INTERVAL: Duration = Duration::from_secs(5);
 #[cfg(test)]
 mod tests {
     use blockraft_types::{ClusterId, GroupId, Incarnation, LogIndex, NodeId, Position, Role, Term};
-    use blockraft_wire::client::{Connection, GroupStatus, MemberKind, MemberReport, MemberStatus, NodeStatus};
+    use blockraft_protocol::client::{Connection, GroupStatus, MemberKind, MemberReport, MemberStatus, NodeStatus};
 
     use super::{TERMS_AHEAD, supersedes};
 

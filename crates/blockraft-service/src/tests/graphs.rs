@@ -6,8 +6,8 @@ use blockraft_catalog::{Label, Notes, PinRoot};
 use blockraft_log::MemoryDisk;
 use blockraft_transport::Network;
 use blockraft_types::{ImportId, LogIndex, Position, Sequence, Turn};
-use blockraft_wire::client::graph::{CollectPurpose, CollectionMode, NamedPin, PINS_MAX, Pin, PinExtent, Vertex};
-use blockraft_wire::client::{
+use blockraft_protocol::client::graph::{CollectPurpose, CollectionMode, NamedPin, PINS_MAX, Pin, PinExtent, Vertex};
+use blockraft_protocol::client::{
     Answer, GiveUpReason, GraphAnswer, GraphChange, GraphOperation, GraphRequest, GraphResponse, Operation, PinOptions,
     ReferenceChange, Refusal, UnpinOptions,
 };

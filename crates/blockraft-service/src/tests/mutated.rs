@@ -3,9 +3,9 @@
 use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_test_inputs::check_parser;
 use blockraft_types::Position;
-use blockraft_wire::client::graph::CollectPurpose;
-use blockraft_wire::client::reference::ReferenceChange;
-use blockraft_wire::client::{
+use blockraft_protocol::client::graph::CollectPurpose;
+use blockraft_protocol::client::reference::ReferenceChange;
+use blockraft_protocol::client::{
     AnyRequest, Consistency, GraphChange, GraphOperation, GraphRequest, Operation, PinOptions, PinSearch, Request,
 };
 use bytes::Bytes;

@@ -5,7 +5,7 @@ use blockraft_node::{Node, PinExtent, PinOptions};
 use blockraft_transport::Network;
 use blockraft_types::session::UNANSWERED_MAX;
 use blockraft_types::{Sequence, SessionId, Turn};
-use blockraft_wire::client::{
+use blockraft_protocol::client::{
     Answer, DeleteOutcome, GiveUpReason, Operation, PutOutcome, Refusal, Response, RetryLaterReason, UnverifiedBlock,
 };
 use bytes::Bytes;

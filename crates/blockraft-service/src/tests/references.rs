@@ -1,8 +1,8 @@
 //! Named references through the protocol.
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode, Multihash};
-use blockraft_wire::client::reference::{REFERENCES_MAX, Reference, ReferenceChange};
-use blockraft_wire::client::{
+use blockraft_protocol::client::reference::{REFERENCES_MAX, Reference, ReferenceChange};
+use blockraft_protocol::client::{
     Consistency, GiveUpReason, GraphAnswer, GraphChange, GraphOperation, GraphResponse, PinOptions, Refusal,
     UnpinOptions,
 };

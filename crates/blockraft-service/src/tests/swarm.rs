@@ -12,10 +12,10 @@ use blockraft_node::swarm::{
 };
 use blockraft_transport::Network;
 use blockraft_types::NodeId;
-use blockraft_wire::client::swarm::{
+use blockraft_protocol::client::swarm::{
     FetchPhase, FetchStatus, KEYS_MAX, PrivateKey, SwarmAnswer, SwarmFault, SwarmOperation,
 };
-use blockraft_wire::client::{GiveUpReason, Refusal, Response};
+use blockraft_protocol::client::{GiveUpReason, Refusal, Response};
 use tokio::sync::watch;
 use tokio::time::Duration;
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use blockraft_client::reports::of_leader;
-use blockraft_wire::client::{Connection, MemberKind, MemberStatus};
+use blockraft_protocol::client::{Connection, MemberKind, MemberStatus};
 use tokio::time::sleep;
 
 use crate::connection::ConnectionArguments;

@@ -22,7 +22,7 @@ use blockraft_server::whereabouts::{self, Whereabouts};
 use blockraft_transport::PeerAddress;
 use blockraft_transport_quic::pki::files::write_secret;
 use blockraft_types::{ChangeRefusal, Incarnation, MembershipChange, NodeId};
-use blockraft_wire::client::{MemberKind, NodeStatus};
+use blockraft_protocol::client::{MemberKind, NodeStatus};
 use clap::{Args, Subcommand};
 use serde_json::json;
 use tokio::time::{Instant, sleep};

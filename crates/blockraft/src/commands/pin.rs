@@ -17,8 +17,8 @@ use blockraft_client::{
 use blockraft_files::{Keeping, resolve};
 use blockraft_files::dag::path::ContentPath;
 use blockraft_input::shown::escaped;
-use blockraft_wire::client::PinSearch;
-use blockraft_wire::client::swarm::ORIGINS_MAX;
+use blockraft_protocol::client::PinSearch;
+use blockraft_protocol::client::swarm::ORIGINS_MAX;
 use clap::{Args, Subcommand};
 use futures::StreamExt;
 use serde_json::{Value, json};

@@ -3,7 +3,7 @@
 use blockraft_blocks::Cid;
 use blockraft_client::unavailable::Trouble;
 use blockraft_client::{DeleteError, DeleteOutcome};
-use blockraft_wire::client::{Refusal, RetryLaterReason};
+use blockraft_protocol::client::{Refusal, RetryLaterReason};
 use clap::Args;
 use futures::StreamExt;
 use serde_json::json;
@@ -113,7 +113,7 @@ JSON: {\"cid\", \"outcome\": \"deleted\" | \"absent\" | \"held\" | \"unknown\" |
 #[cfg(test)]
 mod tests {
     use blockraft_client::unavailable::Trouble;
-    use blockraft_wire::client::{Refusal, RetryLaterReason};
+    use blockraft_protocol::client::{Refusal, RetryLaterReason};
 
     use super::may_wait_for_pin;
 

@@ -12,7 +12,7 @@ use blockraft_client::{Member, NodeHealth, NodeStatus, PutTimes, StatusError};
 use blockraft_health::{Names, Observations, State, Verdict, catalog_fault, catch_up};
 use blockraft_server::certificates::WARNING_DAYS;
 use blockraft_types::{LogIndex, LostTail, NodeId};
-use blockraft_wire::client::{Connection, GroupStatus, Reserve};
+use blockraft_protocol::client::{Connection, GroupStatus, Reserve};
 use clap::Args;
 use serde_json::{Value, json};
 

@@ -2,7 +2,7 @@
 
 use blockraft_blocks::Cid;
 use blockraft_client::{Client, ClientConfig, Consistency, GraphError, PinOptions, ReferenceChange};
-use blockraft_wire::client::GiveUpReason;
+use blockraft_protocol::client::GiveUpReason;
 
 use crate::harness::LoneNode;
 

@@ -4,7 +4,7 @@ use blockraft_blocks::{Block, HashCode};
 use blockraft_client::ClientConfig;
 use blockraft_transport_quic::ClientConnection;
 use blockraft_types::Position;
-use blockraft_wire::client::{
+use blockraft_protocol::client::{
     Answer, Operation, PutOutcome, PutTimes, PutTimesRequest, Request, Response, UnverifiedBlock,
 };
 use bytes::Bytes;

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
 use blockraft_client::{Client, ClientConfig, Consistency, PinOptions, PinSet, UnpinOptions};
-use blockraft_wire::client::{PinRow, PinSearch};
+use blockraft_protocol::client::{PinRow, PinSearch};
 use serde_json::json;
 use tokio::runtime::Runtime;
 

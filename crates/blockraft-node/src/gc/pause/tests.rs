@@ -10,7 +10,7 @@ use blockraft_catalog::{GraphCommand, Label, Links, Notes, Owner, OwnerUpdate, P
 use blockraft_keeper::{Guard, KeeperError, Replica, Rows};
 use blockraft_member::consistency::Consistency;
 use blockraft_objects::{ErrorKind, MemoryObjects, ObjectError, ObjectStore};
-use blockraft_wire::client::PinOptions;
+use blockraft_protocol::client::PinOptions;
 use futures::future::{join, join_all};
 use tokio::time::{self, timeout};
 

@@ -5,7 +5,7 @@ use blockraft_catalog::{Lack, Missing, Vertex};
 use blockraft_files::dag::dag_pb::{PbLink, PbNode};
 use blockraft_files::dag::file::FileBuilder;
 use blockraft_files::dag::profile::{Leaves, Profile};
-use blockraft_wire::client::PinOptions;
+use blockraft_protocol::client::PinOptions;
 use tokio::time::Instant;
 
 use super::VERTICES_MAX;

@@ -4,7 +4,7 @@ use blockraft_blocks::Cid;
 use blockraft_catalog::{
     GraphOutcome, Label, Links, NewPin, Notes, PinId, PinMode, PinPhase, PinRoot, RequestCommand, Vertex,
 };
-use blockraft_wire::client::PinOptions;
+use blockraft_protocol::client::PinOptions;
 
 use crate::node::Node;
 use crate::pins::graph::tests::{HOUR, block, leaf, lone_node, root};

@@ -3,7 +3,7 @@ use core::time::Duration;
 use std::io::{self, Write};
 use std::sync::Arc;
 
-use blockraft_wire::client::PutTimes;
+use blockraft_protocol::client::PutTimes;
 use parking_lot::Mutex;
 use tokio::time::timeout;
 use tracing::Level;

@@ -11,7 +11,7 @@ use blockraft_input::value;
 use blockraft_objects_s3::{S3Settings, Target};
 use blockraft_server::backup::s3_settings;
 use blockraft_transport_quic::pki::files::{ReadSecretError, read_secret};
-use blockraft_wire::client::GiveUpReason;
+use blockraft_protocol::client::GiveUpReason;
 use clap::Args;
 
 use crate::commands::bucket::parse_target;

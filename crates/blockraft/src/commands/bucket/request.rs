@@ -3,7 +3,7 @@
 use blockraft_client::{BucketError, BucketOperation, BucketPhase, BucketStatus, Client};
 use blockraft_input::shown::escaped;
 use blockraft_types::NodeId;
-use blockraft_wire::client::GiveUpReason;
+use blockraft_protocol::client::GiveUpReason;
 
 use crate::exit::{Exit, Failure, of_unavailable};
 

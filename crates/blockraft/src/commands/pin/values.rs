@@ -4,7 +4,7 @@ use blockraft_catalog::Owner;
 use blockraft_catalog::label::LABEL_BYTES_MAX;
 use blockraft_client::PinEdit;
 use blockraft_input::shown::escaped;
-use blockraft_wire::client::graph::Note;
+use blockraft_protocol::client::graph::Note;
 use clap::Args;
 
 use crate::output::Output;

@@ -1,7 +1,7 @@
 //! Any bytes as a client's response: a value that is written and read again, or an error.
 #![no_main]
 
-use blockraft_wire::client::Response;
+use blockraft_protocol::client::Response;
 use bytes::Bytes;
 use libfuzzer_sys::fuzz_target;
 

@@ -19,7 +19,7 @@ use blockraft_types::{
     LostTail, Membership, MembershipChange, Message, NodeId, Position, RemoteTicket, Role, Sequence, SessionId, Term,
     Turn,
 };
-use blockraft_wire::client::{
+use blockraft_protocol::client::{
     Answer, ChangeMembersOutcome, Connection, Consistency, Cursor, DeleteOutcome, Found, GiveUpReason, GroupStatus,
     LeaderHint, ListedBlock, MemberKind, MemberStatus, NodeStatus, Operation, Presence, PutOutcome, Refusal, Request,
     Reserve, Response, RetryElsewhereReason, RetryLaterReason, UnverifiedBlock,

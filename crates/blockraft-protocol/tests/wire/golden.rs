@@ -1,4 +1,4 @@
-//! The bytes of every message in every version, for ever. `BLESS=1 cargo test -p blockraft-wire` writes new ones.
+//! The bytes of every message in every version, for ever. `BLESS=1 cargo test -p blockraft-protocol` writes new ones.
 
 use std::collections::BTreeSet;
 use std::fs;

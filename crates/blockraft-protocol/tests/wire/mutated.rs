@@ -7,14 +7,14 @@ use blockraft_types::frames::frame::PRELUDE_BYTES;
 use blockraft_types::frames::{DecodeError, EncodeError, Frame};
 use blockraft_test_inputs::check_parser;
 use blockraft_types::{ImportId, LogIndex, Position, Sequence, SessionId, Turns};
-use blockraft_wire::client::graph::{PinExtent, PinId};
-use blockraft_wire::client::swarm::{FetchStatus, PrivateKey, SwarmAnswer, SwarmFault, SwarmOperation};
-use blockraft_wire::client::{
+use blockraft_protocol::client::graph::{PinExtent, PinId};
+use blockraft_protocol::client::swarm::{FetchStatus, PrivateKey, SwarmAnswer, SwarmFault, SwarmOperation};
+use blockraft_protocol::client::{
     AnyRequest, BucketAnswer, BucketOperation, DumpAnswer, GraphAnswer, GraphChange, GraphOperation, GraphRequest,
     GraphResponse, Histogram, Inspection, InspectionAnswer, OwnerUpdate, PinOptions, PinRow, PinRows, PinTerms,
     PutProgress, PutProgressRequest, PutTimes, StageTimes, UnpinExtents, UnpinOptions,
 };
-use blockraft_wire::snapshot::{SnapshotRow, decode_rows, encode_rows};
+use blockraft_protocol::snapshot::{SnapshotRow, decode_rows, encode_rows};
 use bytes::Bytes;
 
 #[test]

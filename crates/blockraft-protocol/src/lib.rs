@@ -11,7 +11,7 @@
 //!
 //! ```
 //! use blockraft_types::Position;
-//! use blockraft_wire::client::{Operation, Request};
+//! use blockraft_protocol::client::{Operation, Request};
 //!
 //! let request = Request { position: Position::ZERO, operation: Operation::Status };
 //! let (head, tail) = request.encode()?.into_parts();

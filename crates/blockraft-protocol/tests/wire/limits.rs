@@ -6,7 +6,7 @@ use blockraft_types::frames::raft::{self, HEADS_MAX, MESSAGES_MAX, RaftMessage};
 use blockraft_types::frames::{DecodeError, EncodeError, Kind, frame};
 use blockraft_types::message::{AppendEntries, Heartbeat, ReadRound, StreamEpoch};
 use blockraft_types::{BodyDigest, ChainDigest, EntryHead, EntryKind, GroupId, LogIndex, Message, Position, Term};
-use blockraft_wire::client::{Answer, BLOCKS_MAX, Operation, PutOutcome, Request, Response};
+use blockraft_protocol::client::{Answer, BLOCKS_MAX, Operation, PutOutcome, Request, Response};
 use bytes::Bytes;
 
 #[test]

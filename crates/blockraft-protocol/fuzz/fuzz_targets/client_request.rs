@@ -1,7 +1,7 @@
 //! Any bytes as a client's request: a value that is written and read again, or an error.
 #![no_main]
 
-use blockraft_wire::client::Request;
+use blockraft_protocol::client::Request;
 use bytes::Bytes;
 use libfuzzer_sys::fuzz_target;
 
