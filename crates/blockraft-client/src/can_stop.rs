@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use blockraft_health::{Names, StopVerdict, Verdict, can_stop_named, committed};
+use blockraft_protocol::health::{Names, StopVerdict, Verdict, can_stop_named, committed};
 use blockraft_types::{LogIndex, NodeId};
 use tokio::time::{Instant, sleep};
 

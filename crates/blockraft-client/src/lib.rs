@@ -139,9 +139,9 @@ mod write;
 pub use access::ClientAccess;
 pub use blockraft_blocks::error_kind::ErrorKind;
 #[doc(hidden)]
-pub use blockraft_health::Observations;
+pub use blockraft_protocol::health::Observations;
 #[doc(inline)]
-pub use blockraft_health::StopVerdict;
+pub use blockraft_protocol::health::StopVerdict;
 pub use blockraft_protocol::client::ClusterTime;
 pub use blockraft_protocol::client::graph::{CollectPurpose, CollectionMode, PinExtent, PinId, PinProgress, Survey, Sweep};
 pub use blockraft_protocol::client::swarm::{FetchPhase, FetchStatus, IpnsKey, PrivateKey, SwarmFault};

@@ -11,7 +11,7 @@ pub use blockraft_blocks::{Block, Cid, CidTarget, Codec, HashCode, Multihash};
 pub use blockraft_files::{AccessError, BlockAccess, Keeper};
 pub use blockraft_types::frames::EncodeError;
 #[doc(hidden)]
-pub use blockraft_health::{Names, Verdict};
+pub use blockraft_protocol::health::{Names, Verdict};
 pub use blockraft_transport::PeerAddress;
 pub use blockraft_transport::address::ParseAddressError;
 pub use blockraft_transport_quic::pki::authority::Validity;

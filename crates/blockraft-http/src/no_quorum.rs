@@ -7,7 +7,7 @@ use axum::extract::Request;
 use axum::http::header;
 use axum::middleware::{Next, from_fn};
 use axum::response::Response;
-use blockraft_health::Verdict;
+use blockraft_protocol::health::Verdict;
 use blockraft_node::Node;
 
 use crate::caller::Caller;

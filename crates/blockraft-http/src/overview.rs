@@ -16,7 +16,7 @@ use axum::{Extension, Router};
 use blockraft_catalog::Label;
 use blockraft_catalog::Reserved;
 use blockraft_catalog::dump::LAST_BACKUP;
-use blockraft_health::{Observations, Verdict, catalog_fault};
+use blockraft_protocol::health::{Observations, Verdict, catalog_fault};
 use blockraft_node::{Consistency, Node, Reserve, Status, StoreStatus};
 use blockraft_types::NodeId;
 use serde_json::{Value, json};

@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use blockraft_health::{ClockOffset, NoReport, Observation, Observations, ReadyFacts, Verdict};
+use blockraft_protocol::health::{ClockOffset, NoReport, Observation, Observations, ReadyFacts, Verdict};
 use blockraft_member::consistency::Consistency;
 use blockraft_transport::{ConnectFailure, PeerStatus};
 use blockraft_types::NodeId;

@@ -38,7 +38,7 @@ pub(crate) const LISTED_IN: [(fn(Option<&str>), &[&str]); 12] = [
     (blockraft_core::planted::choose, blockraft_core::planted::ALL),
     (blockraft_driver::planted::choose, blockraft_driver::planted::ALL),
     (blockraft_exchange::planted::choose, blockraft_exchange::planted::ALL),
-    (blockraft_health::planted::choose, blockraft_health::planted::ALL),
+    (blockraft_protocol::health::planted::choose, blockraft_protocol::health::planted::ALL),
     (blockraft_keeper::planted::choose, blockraft_keeper::planted::ALL),
     (blockraft_member::planted::choose, blockraft_member::planted::ALL),
     (blockraft_node::planted::choose, blockraft_node::planted::ALL),

@@ -10,7 +10,7 @@ use blockraft_client::reports::Asked;
 use blockraft_client::status::furthest;
 use blockraft_client::{Client, ClientAccess, ClientConfig, Consistency, Member};
 use blockraft_files::dag::path::{ContentPath, ParsePathError};
-use blockraft_health::Names;
+use blockraft_protocol::health::Names;
 use blockraft_input::value;
 use blockraft_server::{MemberNames, recorded_names};
 use blockraft_transport_quic::Credentials;

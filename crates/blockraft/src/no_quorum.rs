@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use blockraft_client::reports::observe;
 use blockraft_client::{Client, ClientConfig};
-use blockraft_health::Verdict;
+use blockraft_protocol::health::Verdict;
 use blockraft_server::recorded_names;
 use tokio::time::timeout;
 
@@ -61,7 +61,7 @@ mod tests {
     use blockraft_client::unavailable::{MemberTrouble, Trouble};
     use blockraft_client::{BucketError, PutError, Unavailable};
     use blockraft_files::{AccessError, AddError};
-    use blockraft_health::{Observations, Verdict};
+    use blockraft_protocol::health::{Observations, Verdict};
     use blockraft_types::NodeId;
 
     use super::explained;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
-use blockraft_health::{State, Verdict};
+use blockraft_protocol::health::{State, Verdict};
 use blockraft_node::swarm::{FetchCounts, SwarmStatus};
 use blockraft_node::{BucketStatus, CatalogAudit, CertificateEnds, NodeHealth, ScrubStatus, Status, StoreStatus};
 use blockraft_types::Role;

@@ -1,6 +1,6 @@
 //! The cluster's health verdict and the members' reports, for the web page.
 
-use blockraft_health::{Names, Observations, Verdict, member_problems};
+use blockraft_protocol::health::{Names, Observations, Verdict, member_problems};
 use blockraft_types::NodeId;
 use blockraft_protocol::client::{Connection, MemberReport};
 use serde_json::{Value, json};

@@ -1,6 +1,6 @@
 //! The result of asking all members for their reports.
 
-use blockraft_health::{Observations, Verdict};
+use blockraft_protocol::health::{Observations, Verdict};
 use tokio::time::Instant;
 
 /// The cluster's health, as seen from one node.

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use blockraft_client::ClientConfig;
-use blockraft_health::Names;
+use blockraft_protocol::health::Names;
 use blockraft_transport::PeerAddress;
 use blockraft_types::{Membership, NodeId};
 use futures::future::join_all;

@@ -9,7 +9,7 @@ use std::path::PathBuf;
 
 use blockraft_client::ClientConfig;
 use blockraft_driver::forced_recovery::TERMS_AHEAD;
-use blockraft_health::Observations;
+use blockraft_protocol::health::Observations;
 use blockraft_node::Node;
 use blockraft_transport::PeerAddress;
 use blockraft_transport_quic::{ClientConnection, Credentials};

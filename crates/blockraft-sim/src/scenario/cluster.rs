@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
-use blockraft_health::{Observations, State, Verdict};
+use blockraft_protocol::health::{Observations, State, Verdict};
 use blockraft_node::{Consistency, Identity, Node, NodeConfig};
 use blockraft_types::BootNonce;
 use parking_lot::Mutex;

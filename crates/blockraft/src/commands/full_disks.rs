@@ -3,7 +3,7 @@
 //! A refusal doesn't tell whose disk is full, and a batch that fitted in part has an unknown outcome.
 
 use blockraft_client::Unavailable;
-use blockraft_health::{ProblemKind, Verdict};
+use blockraft_protocol::health::{ProblemKind, Verdict};
 
 use crate::commands::status::asked::reports;
 use crate::connection::ConnectionArguments;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use blockraft_client::{Client, CollectionMode, GraphError, Survey, Sweep};
-use blockraft_health::catalog_fault;
+use blockraft_protocol::health::catalog_fault;
 use clap::Args;
 use serde_json::json;
 use tokio::time::{sleep, timeout};

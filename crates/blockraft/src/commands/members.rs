@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use blockraft_client::status::furthest;
 use blockraft_client::{BucketPhase, ChangeMembersError, ChangeMembersOutcome, Client, Member};
-use blockraft_health::member_problems;
+use blockraft_protocol::health::member_problems;
 use blockraft_input::shell::ShellCommand;
 use blockraft_input::shown::escaped;
 use blockraft_server::address::{self, ip_of, is_dialable, listening_for};

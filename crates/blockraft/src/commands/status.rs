@@ -9,7 +9,7 @@ use std::time::UNIX_EPOCH;
 
 use blockraft_client::unavailable::{MemberTrouble, Trouble};
 use blockraft_client::{Member, NodeHealth, NodeStatus, PutTimes, StatusError};
-use blockraft_health::{Names, Observations, State, Verdict, catalog_fault, catch_up};
+use blockraft_protocol::health::{Names, Observations, State, Verdict, catalog_fault, catch_up};
 use blockraft_server::certificates::WARNING_DAYS;
 use blockraft_types::{LogIndex, LostTail, NodeId};
 use blockraft_protocol::client::{Connection, GroupStatus, Reserve};

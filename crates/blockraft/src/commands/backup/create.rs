@@ -3,7 +3,7 @@
 use blockraft_backup::{BackupError, Created, OnLack};
 use blockraft_blocks::{Cid, Codec};
 use blockraft_client::GraphError;
-use blockraft_health::catalog_fault;
+use blockraft_protocol::health::catalog_fault;
 use blockraft_input::shown::escaped;
 use blockraft_server::backup::ClusterSource;
 use clap::Args;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use blockraft_client::reports::observe;
 use blockraft_client::status::furthest;
 use blockraft_client::{BucketPhase, BucketStatus, Client, PutTimes};
-use blockraft_health::{Names, Observations};
+use blockraft_protocol::health::{Names, Observations};
 use blockraft_server::backup::last_backup_lacks_keys;
 use blockraft_server::cluster_settings::{differences, is_pin_expiry_paused};
 use blockraft_server::recorded_names;

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use blockraft_health::{State, Verdict};
+use blockraft_protocol::health::{State, Verdict};
 use blockraft_types::{NodeId, Term};
 
 use crate::commands::status::asked::{Asked, Heard, ask, group};

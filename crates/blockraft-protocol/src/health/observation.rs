@@ -3,9 +3,9 @@
 use core::time::Duration;
 
 use blockraft_types::NodeId;
-use blockraft_protocol::client::{BucketStatus, GroupStatus, MemberReport, PeerReport};
+use crate::client::{BucketStatus, GroupStatus, MemberReport, PeerReport};
 
-use crate::quorum::{is_member, is_quorum};
+use crate::health::quorum::{is_member, is_quorum};
 
 /// The result of asking every member once.
 #[derive(Clone, Debug, Default)]

@@ -1,19 +1,19 @@
 //! The verdict, the tolerated failures and the next step in each state.
 
 use blockraft_types::{LogIndex, NodeId};
-use blockraft_protocol::client::MemberKind::{self, Joining, Learner, Leaving, Voter};
-use blockraft_protocol::client::{CatalogAlarm, CatalogAudit, StoreHealth};
+use crate::client::MemberKind::{self, Joining, Learner, Leaving, Voter};
+use crate::client::{CatalogAlarm, CatalogAudit, StoreHealth};
 
-use crate::NextStep::{
+use crate::health::NextStep::{
     self, AddLostContent, Admit, AdoptBucket, AwaitElection, AwaitHealth, CheckAgain, CheckDisk, CheckLog,
     CompareCatalogs, Connect, ConnectToLeader, FixBucket, FreeSpace, RebuildCatalog, RestoreVolumes, SetClock, Start,
     StartCluster, StartVoters, StopRemoved, UseSuccessor,
 };
-use crate::State::{self, Degraded, Healthy, NoQuorum};
-use crate::tests::cluster::{
+use crate::health::State::{self, Degraded, Healthy, NoQuorum};
+use crate::health::tests::cluster::{
     LOST_TAIL, attach, cluster, disconnect, group, health, hide, lose, recover, report, set_clock, set_leader, stop,
 };
-use crate::{NoReport, Observations, Verdict};
+use crate::health::{NoReport, Observations, Verdict};
 
 type Fault = fn(&mut Observations);
 

@@ -4,13 +4,13 @@ use core::fmt;
 
 use blockraft_input::shell::ShellCommand;
 use blockraft_types::NodeId;
-use blockraft_protocol::client::{CatalogAlarm, GroupStatus};
+use crate::client::{CatalogAlarm, GroupStatus};
 
-use crate::diagnosis::address_of;
-use crate::names::Names;
-use crate::observation::{Observations, replaced_by};
-use crate::problem::{Problem, ProblemKind};
-use crate::quorum::{is_member, is_quorum, reaches, voters};
+use crate::health::diagnosis::address_of;
+use crate::health::names::Names;
+use crate::health::observation::{Observations, replaced_by};
+use crate::health::problem::{Problem, ProblemKind};
+use crate::health::quorum::{is_member, is_quorum, reaches, voters};
 
 /// What to do about a cluster's most urgent problem. It is displayed as sentences, without a final full stop.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -4,11 +4,11 @@ use core::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use blockraft_types::{NodeId, Role};
-use blockraft_protocol::client::{BucketMember, CatalogAlarm, GroupStatus, MemberKind, MemberReport, StoreHealth};
+use crate::client::{BucketMember, CatalogAlarm, GroupStatus, MemberKind, MemberReport, StoreHealth};
 
-use crate::observation::{ClockOffset, NoReport, Observations, replaced_by};
-use crate::problem::{Problem, ProblemKind};
-use crate::quorum::{follows, is_member, reaches};
+use crate::health::observation::{ClockOffset, NoReport, Observations, replaced_by};
+use crate::health::problem::{Problem, ProblemKind};
+use crate::health::quorum::{follows, is_member, reaches};
 
 /// All problems except a missing quorum, in no particular order.
 pub(crate) fn problems(seen: &Observations, view: &GroupStatus) -> Vec<Problem> {

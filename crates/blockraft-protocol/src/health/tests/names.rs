@@ -1,10 +1,10 @@
 //! Members' names in the verdict and in the reasons against a stop.
 
 use blockraft_types::NodeId;
-use blockraft_protocol::client::MemberKind::{Learner, Voter};
+use crate::client::MemberKind::{Learner, Voter};
 
-use crate::tests::cluster::{LAST, cluster, lose};
-use crate::{Names, NoReport, StopVerdict, Verdict, can_stop_named};
+use crate::health::tests::cluster::{LAST, cluster, lose};
+use crate::health::{Names, NoReport, StopVerdict, Verdict, can_stop_named};
 
 /// Node 2 has no name.
 fn names() -> Names {

@@ -1,11 +1,11 @@
 //! IPNS keys that no member has, or only one.
 
 use blockraft_types::NodeId;
-use blockraft_protocol::client::MemberKind::Voter;
-use blockraft_protocol::client::{KeyReport, LackingKey};
+use crate::client::MemberKind::Voter;
+use crate::client::{KeyReport, LackingKey};
 
-use crate::tests::cluster::{LAST, cluster, report, stop};
-use crate::{NextStep, Observations, State, StopVerdict, Verdict, can_stop};
+use crate::health::tests::cluster::{LAST, cluster, report, stop};
+use crate::health::{NextStep, Observations, State, StopVerdict, Verdict, can_stop};
 
 fn with(reports: [Option<KeyReport>; 3]) -> Observations {
     let mut seen = cluster(&[Voter; 3]);

@@ -1,14 +1,14 @@
 //! Whether stopping a member makes anything worse.
 
 use blockraft_types::{LogIndex, NodeId, Role};
-use blockraft_protocol::client::{GroupStatus, MemberKind};
+use crate::client::{GroupStatus, MemberKind};
 
-use crate::diagnosis::{member_problems, misses_packed_blocks};
-use crate::keys::{first_and_count, unreplicated_keys};
-use crate::names::Names;
-use crate::observation::Observations;
-use crate::problem::{Problem, ProblemKind};
-use crate::quorum::{is_member, is_quorum, reaches, voters};
+use crate::health::diagnosis::{member_problems, misses_packed_blocks};
+use crate::health::keys::{first_and_count, unreplicated_keys};
+use crate::health::names::Names;
+use crate::health::observation::Observations;
+use crate::health::problem::{Problem, ProblemKind};
+use crate::health::quorum::{is_member, is_quorum, reaches, voters};
 
 /// Whether a member may stop.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,12 +1,12 @@
 //! Whether node 3 can be removed.
 
 use blockraft_types::{LogIndex, NodeId};
-use blockraft_protocol::client::MemberKind::Voter;
-use blockraft_protocol::client::{KeyReport, LackingKey};
+use crate::client::MemberKind::Voter;
+use crate::client::{KeyReport, LackingKey};
 
-use crate::RemovalVerdict::{LastCopy, Safe, Undecided};
-use crate::tests::cluster::{LAST, cluster, group, health, report, stop};
-use crate::{Observations, RemovalVerdict, can_remove};
+use crate::health::RemovalVerdict::{LastCopy, Safe, Undecided};
+use crate::health::tests::cluster::{LAST, cluster, group, health, report, stop};
+use crate::health::{Observations, RemovalVerdict, can_remove};
 
 fn verdict(seen: &Observations) -> RemovalVerdict {
     can_remove(seen, &[NodeId(3)].into(), LAST.index)

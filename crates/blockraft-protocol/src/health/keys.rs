@@ -1,9 +1,9 @@
 //! Finds IPNS keys that no member has, or only one, damaged copies, and names that several keys have.
 
 use blockraft_types::NodeId;
-use blockraft_protocol::client::{GroupStatus, KeyReport, LackingKey};
+use crate::client::{GroupStatus, KeyReport, LackingKey};
 
-use crate::observation::Observations;
+use crate::health::observation::Observations;
 
 /// The IPNS names of the keys that no responding member has.
 pub(crate) fn keyless_names(seen: &Observations, view: &GroupStatus) -> Vec<String> {

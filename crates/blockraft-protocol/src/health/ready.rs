@@ -1,11 +1,11 @@
 //! Whether a load balancer should send requests to a node.
 
 use blockraft_types::NodeId;
-use blockraft_protocol::client::{Connection, GroupStatus, StoreHealth};
+use crate::client::{Connection, GroupStatus, StoreHealth};
 
-use crate::diagnosis::store_problem;
-use crate::problem::ProblemKind;
-use crate::quorum::{is_member, is_quorum};
+use crate::health::diagnosis::store_problem;
+use crate::health::problem::ProblemKind;
+use crate::health::quorum::{is_member, is_quorum};
 
 /// What a node knows about its own readiness.
 ///

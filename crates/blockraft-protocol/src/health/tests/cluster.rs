@@ -3,12 +3,12 @@
 use core::time::Duration;
 
 use blockraft_types::{ClusterId, GroupId, Incarnation, LogIndex, LostTail, NodeId, Position, Role, Term};
-use blockraft_protocol::client::{
+use crate::client::{
     BucketMember, BucketStatus, Connection, GroupStatus, MemberKind, MemberReport, MemberStatus, NodeHealth,
     NodeStatus, PeerReport, StoreHealth,
 };
 
-use crate::{ClockOffset, NoReport, Observation, Observations};
+use crate::health::{ClockOffset, NoReport, Observation, Observations};
 
 pub(super) const LAST: Position = Position { term: Term(5), index: LogIndex(30) };
 

@@ -1,10 +1,10 @@
 //! Whether a follower of three voters is ready.
 
 use blockraft_types::NodeId;
-use blockraft_protocol::client::{Connection, MemberKind, StoreHealth};
+use crate::client::{Connection, MemberKind, StoreHealth};
 
-use crate::ReadyFacts;
-use crate::tests::cluster::{cluster, group};
+use crate::health::ReadyFacts;
+use crate::health::tests::cluster::{cluster, group};
 
 type Fault = fn(&mut ReadyFacts);
 

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use blockraft_types::{LogIndex, NodeId};
-use blockraft_protocol::client::GroupStatus;
+use crate::client::GroupStatus;
 
-use crate::keys::{first_and_count, keyless_names};
-use crate::observation::Observations;
+use crate::health::keys::{first_and_count, keyless_names};
+use crate::health::observation::Observations;
 
 /// Whether members may be removed.
 #[derive(Clone, Debug, PartialEq, Eq)]

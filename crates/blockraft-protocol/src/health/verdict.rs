@@ -3,15 +3,15 @@
 use core::fmt;
 
 use blockraft_types::{NodeId, Role};
-use blockraft_protocol::client::GroupStatus;
+use crate::client::GroupStatus;
 
-use crate::diagnosis::{misses_packed_blocks, problems};
-use crate::keys::{conflicting_key_name, damaged_copies, first_and_count, keyless_names};
-use crate::names::Names;
-use crate::next_step::NextStep;
-use crate::observation::Observations;
-use crate::problem::{Problem, ProblemKind, counted};
-use crate::quorum::{follows, is_quorum, reaches, spare_voters, voters};
+use crate::health::diagnosis::{misses_packed_blocks, problems};
+use crate::health::keys::{conflicting_key_name, damaged_copies, first_and_count, keyless_names};
+use crate::health::names::Names;
+use crate::health::next_step::NextStep;
+use crate::health::observation::Observations;
+use crate::health::problem::{Problem, ProblemKind, counted};
+use crate::health::quorum::{follows, is_quorum, reaches, spare_voters, voters};
 
 /// The health of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]

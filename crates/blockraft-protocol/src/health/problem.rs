@@ -4,9 +4,9 @@ use core::fmt;
 
 use blockraft_input::size;
 use blockraft_types::NodeId;
-use blockraft_protocol::client::CatalogAlarm;
+use crate::client::CatalogAlarm;
 
-use crate::names::Names;
+use crate::health::names::Names;
 
 /// Something that is wrong with a member or with the whole cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]

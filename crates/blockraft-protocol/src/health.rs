@@ -12,7 +12,7 @@
 //! # Example
 //!
 //! ```
-//! use blockraft_health::{Observations, State, Verdict};
+//! use blockraft_protocol::health::{Observations, State, Verdict};
 //!
 //! let verdict = Verdict::of(&Observations::default());
 //! assert_eq!((verdict.state, verdict.tolerates), (State::NoQuorum, 0));
