@@ -79,7 +79,7 @@ fn forgetful(config: &mut NodeConfig) {
     calm(config);
     config.driver.replica.compaction =
         CompactionPolicy { entries_max: 20, entries_kept: 10, ..CompactionPolicy::default() };
-    let mut exchange = blockraft_exchange::Config::for_ticks_of(10);
+    let mut exchange = blockraft_node_core::payloads::Config::for_ticks_of(10);
     exchange.chunk_rows_max = 100;
     config.exchange = Some(exchange);
 }

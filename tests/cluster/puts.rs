@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use blockraft_blocks::{Block, BlockLimits, BlockStore, HashCode};
-use blockraft_exchange::Config;
+use blockraft_node_core::payloads::Config;
 use blockraft_node::{Consistency, Node, NodeConfig, Outcome, WriteError};
 use blockraft_tests::tuning::calm;
 use blockraft_tests::tuning::impatient;

@@ -2,7 +2,7 @@
 
 use blockraft_blocks::{Block, HashCode};
 use blockraft_driver::config::CompactionPolicy;
-use blockraft_exchange::Config;
+use blockraft_node_core::payloads::Config;
 use blockraft_node::{Consistency, Node, NodeConfig, Outcome, Session, WriteError, Written};
 use blockraft_tests::tuning::{calm, impatient};
 use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually, virtual_time};

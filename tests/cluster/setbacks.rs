@@ -3,8 +3,8 @@
 use core::ops::Range;
 
 use blockraft_blocks::{Block, BlockStore, HashCode};
-use blockraft_exchange::Config;
-use blockraft_exchange::status::StoreStatus;
+use blockraft_node_core::payloads::Config;
+use blockraft_node_core::payloads::status::StoreStatus;
 use blockraft_node::NodeConfig;
 use blockraft_tests::tuning::calm;
 use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually, virtual_time};

@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use blockraft_blocks::{Block, BlockStore, HashCode, Lookup};
-use blockraft_exchange::status::StoreStatus;
+use blockraft_node_core::payloads::status::StoreStatus;
 use blockraft_node::{Consistency, NodeConfig, Obstacle, StopReason, WriteError};
 use blockraft_tests::tuning::{STALL, calm, impatient, settle_timeout};
 use blockraft_tests::{Cluster, PATIENCE, Trouble, WATCHDOG, eventually, virtual_time};
@@ -228,7 +228,7 @@ async fn a_stalled_store_on_one_node_causes_no_election_and_stops_no_put() {
 /// Bounds so small that a few seconds of load would far exceed them.
 fn cramped(config: &mut NodeConfig) {
     calm(config);
-    let mut exchange = blockraft_exchange::Config::for_ticks_of(10);
+    let mut exchange = blockraft_node_core::payloads::Config::for_ticks_of(10);
     exchange.lane_bytes_max = 1 << 20;
     exchange.arriving_bytes_max = 1 << 20;
     exchange.gate_fetch_bytes_max = 1 << 20;
@@ -403,7 +403,7 @@ async fn a_node_whose_store_fails_stops_loudly_and_the_others_go_on() {
 async fn a_node_whose_store_stalls_can_still_be_stopped() {
     let cluster = Cluster::start_tuned(3, |config| {
         calm(config);
-        let mut exchange = blockraft_exchange::Config::for_ticks_of(10);
+        let mut exchange = blockraft_node_core::payloads::Config::for_ticks_of(10);
         exchange.inline_bytes_max = 5_000;
         config.exchange = Some(exchange);
     })

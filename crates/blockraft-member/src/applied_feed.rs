@@ -6,8 +6,8 @@
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::{CatalogReader, Table};
-use blockraft_exchange::Input;
-use blockraft_exchange::ticket::CheckTicket;
+use blockraft_node_core::payloads::Input;
+use blockraft_node_core::payloads::ticket::CheckTicket;
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use tracing::error;

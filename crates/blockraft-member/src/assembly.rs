@@ -9,7 +9,7 @@ use blockraft_blocks::BlockStore;
 use blockraft_catalog::cold::is_safe_in_bucket;
 use blockraft_catalog::{Catalog, CatalogReader, SessionLimits, SnapshotImporter, Table};
 use blockraft_driver::{Reconciled, reconcile};
-use blockraft_exchange::{Effect, Exchange, Identity as ExchangeIdentity, Input, Status};
+use blockraft_node_core::payloads::{Effect, Exchange, Identity as ExchangeIdentity, Input, Status};
 use blockraft_log::{Anchor, LogState, LogStore};
 use blockraft_types::{ChainDigest, GroupId, HardState, LogIndex, LostTail, Membership, Position};
 use tokio::sync::{mpsc, watch};
@@ -37,7 +37,7 @@ pub struct Ground<'a> {
     /// The founding members of the group.
     pub genesis: &'a Membership,
     /// The limits of the data plane.
-    pub exchange: blockraft_exchange::Config,
+    pub exchange: blockraft_node_core::payloads::Config,
     /// The log of the node; a missing group is created in it.
     pub log: &'a mut dyn LogStore,
     /// The block store of the node.

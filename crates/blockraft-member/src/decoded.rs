@@ -12,7 +12,7 @@ use std::sync::Arc;
 use blockraft_blocks::{Block, Multihash, VouchedBlock};
 use blockraft_catalog::batch::{self, DecodeBatchError};
 use blockraft_catalog::{AnyCommand, Command, Request};
-use blockraft_exchange::Named;
+use blockraft_node_core::payloads::Named;
 use blockraft_types::{BodyDigest, Entry, EntryHead, EntryKind};
 use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};

@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 use blockraft_blocks::Multihash;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::{Export, PinRecord, RowError};
-use blockraft_exchange::{Chunk, Rest};
+use blockraft_node_core::payloads::{Chunk, Rest};
 use bytes::Bytes;
 
 use crate::chunk_extras::ChunkExtras;

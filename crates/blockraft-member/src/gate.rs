@@ -10,9 +10,9 @@ use std::sync::Arc;
 use blockraft_blocks::{Block, HashCode, VouchedBlock};
 use blockraft_core::{LogPoint, ProposalTicket, Snapshot};
 use blockraft_driver::gate::{Admission, AppendGate, GateChanges, GateRefusal, HeldChange, LogEvent};
-use blockraft_exchange::effect::ProposalRefusal;
-use blockraft_exchange::payload::{EntryNames, Named};
-use blockraft_exchange::{Effect, Exchange, Input, Manifest};
+use blockraft_node_core::payloads::effect::ProposalRefusal;
+use blockraft_node_core::payloads::payload::{EntryNames, Named};
+use blockraft_node_core::payloads::{Effect, Exchange, Input, Manifest};
 use blockraft_types::{Entry, LogIndex, Position};
 use bytes::Bytes;
 use tokio::sync::{mpsc, watch};
@@ -30,7 +30,7 @@ pub struct NodeGate<P = BlockPayload> {
     exchange: Exchange<P>,
     inline: Arc<InlinePending>,
     effects: mpsc::UnboundedSender<Effect<P>>,
-    status: watch::Sender<blockraft_exchange::Status>,
+    status: watch::Sender<blockraft_node_core::payloads::Status>,
     /// Entries in the log that aren't known to be durable: the data plane needs positions, but the driver reports
     /// indexes.
     unpersisted: VecDeque<Position>,
@@ -58,7 +58,7 @@ impl<P: MemberPayload> NodeGate<P> {
         applied: LogIndex,
         inline: Arc<InlinePending>,
         effects: mpsc::UnboundedSender<Effect<P>>,
-        status: watch::Sender<blockraft_exchange::Status>,
+        status: watch::Sender<blockraft_node_core::payloads::Status>,
         bodies: Arc<DecodedBodies>,
     ) -> Self {
         let (unpersisted, pending) = (VecDeque::new(), GateChanges::default());
@@ -227,15 +227,15 @@ impl<P: MemberPayload> AppendGate for NodeGate<P> {
             return Admission::Refuse(GateRefusal::NoRoom);
         }
         let names: Vec<Named> = body.beside().collect();
-        let admission = self.exchange.reserve_proposal(blockraft_exchange::ProposalTicket(ticket.0), &names, None);
+        let admission = self.exchange.reserve_proposal(blockraft_node_core::payloads::ProposalTicket(ticket.0), &names, None);
         self.drain();
         match admission {
-            blockraft_exchange::Admission::Enter => Admission::Enter,
-            blockraft_exchange::Admission::Wait => {
+            blockraft_node_core::payloads::Admission::Enter => Admission::Enter,
+            blockraft_node_core::payloads::Admission::Wait => {
                 self.want_inlined(&names);
                 Admission::Wait
             }
-            blockraft_exchange::Admission::Refuse(reason) => Admission::Refuse(refusal(reason)),
+            blockraft_node_core::payloads::Admission::Refuse(reason) => Admission::Refuse(refusal(reason)),
         }
     }
 
@@ -276,7 +276,7 @@ impl<P: MemberPayload> AppendGate for NodeGate<P> {
             }
             LogEvent::Compacted { through } => self.step(Input::Compacted { through }),
             LogEvent::ProposalAccepted { ticket, .. } | LogEvent::ProposalRefused { ticket } => {
-                self.step(Input::ProposalClosed { ticket: blockraft_exchange::ProposalTicket(ticket.0) });
+                self.step(Input::ProposalClosed { ticket: blockraft_node_core::payloads::ProposalTicket(ticket.0) });
             }
             LogEvent::Leader { term, leader } => self.step(Input::Leader { term, leader }),
             LogEvent::Membership(membership) => self.step(Input::Membership { membership: membership.clone() }),

@@ -9,7 +9,7 @@ use blockraft_catalog::{
     StepLimits, Table,
 };
 use blockraft_driver::state_machine::{ApplyError, BackgroundFlush, FlushError, InstallError, StateMachine};
-use blockraft_exchange::Input;
+use blockraft_node_core::payloads::Input;
 use blockraft_log::Anchor;
 use blockraft_types::{Entry, LogIndex};
 

@@ -5,7 +5,7 @@
 
 use blockraft_blocks::{HashCode, Multihash};
 use blockraft_catalog::cold::is_left_in_bucket;
-use blockraft_exchange::{ManifestRow, Named};
+use blockraft_node_core::payloads::{ManifestRow, Named};
 use blockraft_types::Position;
 use bytes::Bytes;
 

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use blockraft_blocks::store::ReadError as StoreReadError;
 use blockraft_blocks::{BlockStore, Lookup, Multihash, VouchedBlock};
 use blockraft_catalog::{CatalogReader, Table};
-use blockraft_exchange::payload::Named;
-use blockraft_exchange::{Exchange, Input};
+use blockraft_node_core::payloads::payload::Named;
+use blockraft_node_core::payloads::{Exchange, Input};
 use blockraft_log::{LogReader, LogState, ReadError};
 use blockraft_types::{Entry, GroupId, LogIndex};
 

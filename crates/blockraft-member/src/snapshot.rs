@@ -9,7 +9,7 @@ use blockraft_catalog::{
     CarriedBond, Clients, Export, ExportPage, ExportRow, Manifest as CatalogManifest, Row, RowError,
     SnapshotImportError, SnapshotImporter, Table,
 };
-use blockraft_exchange::{Chunk, Input, Manifest, ManifestRow, Named, Rest, Sealed};
+use blockraft_node_core::payloads::{Chunk, Input, Manifest, ManifestRow, Named, Rest, Sealed};
 use blockraft_types::{LogIndex, Membership};
 use blockraft_protocol::snapshot::{DecodeRowsError, SnapshotRow, decode_rows};
 use bytes::Bytes;

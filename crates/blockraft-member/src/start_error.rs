@@ -5,7 +5,7 @@ use blockraft_driver::ReconcileError;
 use blockraft_driver::driver::StartError as DriverStartError;
 use blockraft_driver::log_thread::StartLogError;
 use blockraft_driver::rollback_check::RolledBack;
-use blockraft_exchange::config::ConfigError;
+use blockraft_node_core::payloads::config::ConfigError;
 use blockraft_log::{CreateGroupError, LoadError, ReadError};
 use blockraft_types::{ChainDigest, GroupId, LogIndex, NodeId};
 use thiserror::Error;

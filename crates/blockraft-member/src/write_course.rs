@@ -16,7 +16,7 @@ use blockraft_catalog::cold::Place;
 use blockraft_catalog::{
     AnyCommand, AnyOutcome, Command, ForeignOutcome, GraphOutcome, Outcome, PutOutcome, Request, Settled, TurnRefusal,
 };
-use blockraft_exchange::effect::PutFailure;
+use blockraft_node_core::payloads::effect::PutFailure;
 use blockraft_types::frames::node::NotProposed;
 use blockraft_types::{NodeId, Position, Turn};
 

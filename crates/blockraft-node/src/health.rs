@@ -3,8 +3,8 @@
 use core::sync::atomic::Ordering;
 use core::time::Duration;
 
-use blockraft_exchange::status::{SnapshotImportStatus, StoreStatus};
-use blockraft_exchange::{Reserve, reserve};
+use blockraft_node_core::payloads::status::{SnapshotImportStatus, StoreStatus};
+use blockraft_node_core::payloads::{Reserve, reserve};
 use blockraft_types::NodeId;
 use blockraft_protocol::client::{NodeHealth, StoreHealth};
 use tokio::sync::oneshot;

@@ -159,8 +159,8 @@ pub use blockraft_catalog::{ClusterVersion, DeleteOutcome, Outcome, PutOutcome, 
 pub use blockraft_catalog::{Owner, OwnerRecord, OwnerUpdate};
 pub use blockraft_cold::ColdPolicy;
 pub use blockraft_driver::{InForce, RaftConfig, RaftConfigError, RaftStats, Standing, StopReason};
-pub use blockraft_exchange::status::StoreStatus;
-pub use blockraft_exchange::{Debt, Reserve};
+pub use blockraft_node_core::payloads::status::StoreStatus;
+pub use blockraft_node_core::payloads::{Debt, Reserve};
 #[doc(hidden)]
 pub use blockraft_files::{MemoryBudget, Parked, Reservation};
 pub use blockraft_member::config::{Identity, NodeConfig, NodeLimits, Origin};

@@ -68,7 +68,7 @@ pub(crate) struct Shared {
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) blocks: Arc<dyn BlockStore>,
     pub(crate) inline: Arc<InlinePending>,
-    pub(crate) exchange: watch::Receiver<blockraft_exchange::Status>,
+    pub(crate) exchange: watch::Receiver<blockraft_node_core::payloads::Status>,
     pub(crate) rollback_guard: Arc<RollbackGuard>,
     pub(crate) verifier: Verifier,
     pub(crate) put_timer: Arc<PutTimer>,

@@ -119,11 +119,11 @@ pub(crate) fn since_1970() -> Duration {
     runtime::wall_clock().duration_since(UNIX_EPOCH).unwrap_or_default()
 }
 
-fn reserve_of(reserve: blockraft_exchange::Reserve) -> Reserve {
+fn reserve_of(reserve: blockraft_node_core::payloads::Reserve) -> Reserve {
     match reserve {
-        blockraft_exchange::Reserve::Impossible => Reserve::Impossible,
-        blockraft_exchange::Reserve::Enough => Reserve::Enough,
-        blockraft_exchange::Reserve::Short { far } => Reserve::Short { far: far.into_iter().collect() },
+        blockraft_node_core::payloads::Reserve::Impossible => Reserve::Impossible,
+        blockraft_node_core::payloads::Reserve::Enough => Reserve::Enough,
+        blockraft_node_core::payloads::Reserve::Short { far } => Reserve::Short { far: far.into_iter().collect() },
     }
 }
 

@@ -9,7 +9,7 @@ use blockraft_catalog::{CatalogReader, SessionLimits, SnapshotImporter, Table};
 use blockraft_cold::Rows;
 use blockraft_driver::high_water::HighWaterMarks;
 use blockraft_driver::{DriverConfig, DriverParts, TimedLog};
-use blockraft_exchange::{Input, Status};
+use blockraft_node_core::payloads::{Input, Status};
 use blockraft_log::LogStore;
 use blockraft_member::applied_feed::AppliedFeed;
 use blockraft_member::assembly::{Assembly, Ground};
@@ -189,9 +189,9 @@ fn check_identity(config: &NodeConfig) -> Result<(), StartError> {
 }
 
 /// The limits of the data plane, in which no put outlasts its request.
-fn exchange_config(config: &NodeConfig) -> blockraft_exchange::Config {
+fn exchange_config(config: &NodeConfig) -> blockraft_node_core::payloads::Config {
     let tick_millis = u32::try_from(config.driver.tick.as_millis()).unwrap_or(u32::MAX);
-    let mut exchange = config.exchange.clone().unwrap_or_else(|| blockraft_exchange::Config::for_ticks_of(tick_millis));
+    let mut exchange = config.exchange.clone().unwrap_or_else(|| blockraft_node_core::payloads::Config::for_ticks_of(tick_millis));
     let request_ticks = config.limits.request_timeout.as_millis().div_ceil(u128::from(tick_millis.max(1)));
     exchange.put_ticks_max = exchange.put_ticks_max.min(u64::try_from(request_ticks).unwrap_or(u64::MAX).max(1));
     exchange
@@ -200,7 +200,7 @@ fn exchange_config(config: &NodeConfig) -> blockraft_exchange::Config {
 /// Builds the state machine, the gate and the data plane from the contents of the disks.
 async fn assemble(
     config: &NodeConfig,
-    exchange: blockraft_exchange::Config,
+    exchange: blockraft_node_core::payloads::Config,
     log: &mut dyn LogStore,
     blocks: &dyn BlockStore,
     table: Arc<dyn Table>,

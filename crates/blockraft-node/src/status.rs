@@ -2,7 +2,7 @@
 
 use blockraft_catalog::row::CatalogState;
 use blockraft_driver::status::DriverStatus;
-use blockraft_exchange::{Debt, Reserve, reserve};
+use blockraft_node_core::payloads::{Debt, Reserve, reserve};
 use blockraft_member::config::Identity;
 use blockraft_transport::PeerStatus;
 use blockraft_types::{LogIndex, NodeId, Position, Role, Term};
@@ -17,7 +17,7 @@ pub struct Status {
     /// The catalog: last applied entry, number of visible blocks.
     pub catalog: CatalogState,
     /// The data plane: queues, leases and fetches, with their bounds.
-    pub exchange: blockraft_exchange::Status,
+    pub exchange: blockraft_node_core::payloads::Status,
     /// The network: connected peers, data in flight.
     pub peers: Vec<PeerStatus>,
 }

@@ -1,8 +1,8 @@
 //! Callers whose answers arrive through another task.
 
 use blockraft_blocks::Multihash;
-use blockraft_exchange::effect::PutFailure;
-use blockraft_exchange::ticket::PutId;
+use blockraft_node_core::payloads::effect::PutFailure;
+use blockraft_node_core::payloads::ticket::PutId;
 use blockraft_peers::Desk;
 
 /// The open puts and repairs. Every entry belongs to a waiting caller, and goes with the caller.

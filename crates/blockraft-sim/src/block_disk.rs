@@ -9,7 +9,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use blockraft_blocks::store::Listed;
 use blockraft_blocks::{Block, BlockStore, DeleteOutcome, Lookup, Multihash, Page, PutOutcome, ReadError, WriteError};
-use blockraft_exchange::effect::Space;
+use blockraft_node_core::payloads::effect::Space;
 use bytes::Bytes;
 use parking_lot::Mutex;
 

@@ -220,7 +220,7 @@ pub(crate) fn fair() -> Weather {
         clock_permille: vec![1_000; 4],
         replica: ReplicaOptions { core: Config::default(), compaction, ..ReplicaOptions::default() },
         unknown_after_ticks: 60,
-        exchange: blockraft_exchange::Config::for_ticks_of((TICK_MICROS / 1_000) as u32),
+        exchange: blockraft_node_core::payloads::Config::for_ticks_of((TICK_MICROS / 1_000) as u32),
         latency: Span { min: 100, max: 500 },
         loss_permille: 0,
         duplication_permille: 0,

@@ -37,7 +37,7 @@ pub(crate) const LISTED_IN: [(fn(Option<&str>), &[&str]); 12] = [
     (blockraft_cold::planted::choose, blockraft_cold::planted::ALL),
     (blockraft_core::planted::choose, blockraft_core::planted::ALL),
     (blockraft_driver::planted::choose, blockraft_driver::planted::ALL),
-    (blockraft_exchange::planted::choose, blockraft_exchange::planted::ALL),
+    (blockraft_node_core::payloads::planted::choose, blockraft_node_core::payloads::planted::ALL),
     (blockraft_protocol::health::planted::choose, blockraft_protocol::health::planted::ALL),
     (blockraft_keeper::planted::choose, blockraft_keeper::planted::ALL),
     (blockraft_member::planted::choose, blockraft_member::planted::ALL),

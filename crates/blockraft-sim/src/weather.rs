@@ -53,7 +53,7 @@ pub struct Weather {
     /// Ticks from a loss of leadership until open proposals are given up as unknown.
     pub unknown_after_ticks: u64,
     /// The bounds of the data plane.
-    pub exchange: blockraft_exchange::Config,
+    pub exchange: blockraft_node_core::payloads::Config,
     /// How long a message takes.
     pub latency: Span,
     /// How often a message vanishes, in thousandths.
@@ -438,9 +438,9 @@ fn session_limits(chance: &mut Chance) -> SessionLimits {
 }
 
 /// Draws bounds so small that runs reach them.
-fn bounds(chance: &mut Chance) -> blockraft_exchange::Config {
+fn bounds(chance: &mut Chance) -> blockraft_node_core::payloads::Config {
     let (put_ticks_max, push_ticks_max) = (chance.between(20, 80), chance.between(4, 20));
-    blockraft_exchange::Config {
+    blockraft_node_core::payloads::Config {
         lane_bytes_max: chance.between(100, 600),
         puts_max: chance.between(3, 16) as usize,
         put_bytes_max: chance.between(400, 2_000),

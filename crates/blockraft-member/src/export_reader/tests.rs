@@ -7,7 +7,7 @@ use blockraft_catalog::{
     BatchLimits, Catalog, Command, GraphCommand, Label, MemoryTable, Notes, PinId, PinMode, Reference, ReferenceChange,
     Request, SnapshotImporter, Table, Target, Vertex,
 };
-use blockraft_exchange::{Input, Sealed};
+use blockraft_node_core::payloads::{Input, Sealed};
 use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, Membership, Position, Term};
 use blockraft_protocol::snapshot::encode_rows;
 

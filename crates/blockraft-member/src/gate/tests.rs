@@ -5,8 +5,8 @@ use core::task::{Context, Waker};
 
 use blockraft_blocks::{Block, HashCode, Multihash};
 use blockraft_catalog::{Command, batch};
-use blockraft_exchange::ticket::PutId;
-use blockraft_exchange::{Config, Identity};
+use blockraft_node_core::payloads::ticket::PutId;
+use blockraft_node_core::payloads::{Config, Identity};
 use blockraft_types::{BodyDigest, BootNonce, EntryKind, Incarnation, NodeId, Term};
 
 use super::*;
@@ -117,7 +117,7 @@ fn full_gate(inline: &Arc<InlinePending>, inline_bytes_max: u64) -> (NodeGate, M
     let (block, _) = put(1);
     let name = *block.multihash();
     gate.step(Input::InlineApplied { index: LogIndex(4), payload: BlockPayload(block) });
-    gate.step(Input::Stored { name, result: Err(blockraft_exchange::input::StoreFailure::Full) });
+    gate.step(Input::Stored { name, result: Err(blockraft_node_core::payloads::input::StoreFailure::Full) });
     (gate, name)
 }
 

@@ -13,8 +13,8 @@ use blockraft_cold::{
     CheckpointPart, Chores, ColdError, ColdPolicy, Folder, Host, Member, PackSource, Rows, checkpoint_parts,
     increment_parts,
 };
-use blockraft_exchange::Exchange;
-use blockraft_exchange::ticket::CheckTicket;
+use blockraft_node_core::payloads::Exchange;
+use blockraft_node_core::payloads::ticket::CheckTicket;
 use blockraft_member::config::Identity;
 use blockraft_types::{ClusterId, LogIndex, NodeId, Role};
 use futures::future::join;

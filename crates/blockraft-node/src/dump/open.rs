@@ -9,8 +9,8 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::time::Duration;
 
 use blockraft_catalog::{CatalogReader, RowError, Table};
-use blockraft_exchange::Status;
-use blockraft_exchange::status::StoreStatus;
+use blockraft_node_core::payloads::Status;
+use blockraft_node_core::payloads::status::StoreStatus;
 use blockraft_types::LogIndex;
 use bytes::Bytes;
 use parking_lot::Mutex;

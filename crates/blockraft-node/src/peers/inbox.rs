@@ -8,8 +8,8 @@
 use std::sync::Arc;
 
 use blockraft_blocks::VouchedBlock;
-use blockraft_exchange::Input;
-use blockraft_exchange::message::BulkHeader;
+use blockraft_node_core::payloads::Input;
+use blockraft_node_core::payloads::message::BulkHeader;
 use blockraft_types::frames::frame;
 use blockraft_member::decoded::DecodedBodies;
 use blockraft_member::snapshot::received_chunk;

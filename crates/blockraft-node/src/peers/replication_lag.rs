@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use blockraft_catalog::{CatalogReader, Table};
 use blockraft_core::Status as CoreStatus;
-use blockraft_exchange::{Input, Measure, Reserve, reserve};
+use blockraft_node_core::payloads::{Input, Measure, Reserve, reserve};
 use blockraft_types::Role;
 use tokio::sync::watch;
 use tokio::time::{MissedTickBehavior, interval};
@@ -20,7 +20,7 @@ use crate::driver::NodeDriver;
 pub(crate) async fn watch_lag(
     driver: NodeDriver,
     rows: CatalogReader<Arc<dyn Table>>,
-    exchange: watch::Receiver<blockraft_exchange::Status>,
+    exchange: watch::Receiver<blockraft_node_core::payloads::Status>,
 ) {
     let mut looks = interval(LOOK_PERIOD);
     looks.set_missed_tick_behavior(MissedTickBehavior::Delay);

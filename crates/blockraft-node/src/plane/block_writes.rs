@@ -6,7 +6,7 @@ use core::error::Error;
 use core::time::Duration;
 
 use blockraft_blocks::{Block, BlockStore, VouchedBlock, WriteError};
-use blockraft_exchange::effect::Space;
+use blockraft_node_core::payloads::effect::Space;
 use tokio::time::timeout;
 use tracing::warn;
 

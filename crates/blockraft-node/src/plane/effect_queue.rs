@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
 use blockraft_blocks::{Multihash, VouchedBlock};
-use blockraft_exchange::Effect;
-use blockraft_exchange::effect::Space;
-use blockraft_exchange::message::Message;
-use blockraft_exchange::ticket::{PutId, ServeTicket};
+use blockraft_node_core::payloads::Effect;
+use blockraft_node_core::payloads::effect::Space;
+use blockraft_node_core::payloads::message::Message;
+use blockraft_node_core::payloads::ticket::{PutId, ServeTicket};
 use blockraft_member::pacing::rounds::SMALL_BYTES_MAX;
 use blockraft_types::{NodeId, RemoteTicket};
 use parking_lot::Mutex;

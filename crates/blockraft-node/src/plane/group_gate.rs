@@ -8,7 +8,7 @@ use core::fmt;
 use blockraft_blocks::VouchedBlock;
 use blockraft_core::ProposalTicket;
 use blockraft_driver::gate::{Admission, AppendGate, GateChanges, LogEvent, SnapshotSupport};
-use blockraft_exchange::{Effect, Exchange, Input};
+use blockraft_node_core::payloads::{Effect, Exchange, Input};
 use blockraft_member::gate::NodeGate;
 use blockraft_types::{Entry, LogIndex};
 use bytes::Bytes;

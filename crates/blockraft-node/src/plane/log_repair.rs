@@ -10,7 +10,7 @@ use std::sync::Arc;
 use blockraft_blocks::store::ReadError;
 use blockraft_blocks::{BlockStore, Multihash};
 use blockraft_catalog::{CatalogReader, Table};
-use blockraft_exchange::{Input, Named};
+use blockraft_node_core::payloads::{Input, Named};
 use blockraft_member::inline_pending::InlinePending;
 use blockraft_member::replay::{self, Spoken};
 use thiserror::Error;

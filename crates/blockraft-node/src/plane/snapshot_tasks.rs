@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::{CatalogReader, RowError, SnapshotImporter, Table};
-use blockraft_exchange::ticket::ExportTicket;
-use blockraft_exchange::{Chunk, Input};
+use blockraft_node_core::payloads::ticket::ExportTicket;
+use blockraft_node_core::payloads::{Chunk, Input};
 use blockraft_member::export_reader::ExportReader;
 use blockraft_member::snapshot::{Job, manifest_of, perform};
 use blockraft_types::Membership;

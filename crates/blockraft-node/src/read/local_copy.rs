@@ -2,7 +2,7 @@
 
 use blockraft_blocks::store::Lookup;
 use blockraft_blocks::{Block, Multihash, VouchedBlock};
-use blockraft_exchange::Input;
+use blockraft_node_core::payloads::Input;
 use futures::future::BoxFuture;
 use tokio::time::{Instant, timeout_at};
 

@@ -12,7 +12,7 @@ use blockraft_catalog::cold::Place;
 use blockraft_catalog::{
     AsOf, CatalogReader, Completeness, Missing, PinId, PinPage, Row, RowError, RowPage, Table, Vertex,
 };
-use blockraft_exchange::Input;
+use blockraft_node_core::payloads::Input;
 use blockraft_member::config::NodeLimits;
 use blockraft_member::consistency::Consistency;
 use blockraft_member::freshness::{Freshness, Moment};

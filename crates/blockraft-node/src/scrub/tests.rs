@@ -52,7 +52,7 @@ async fn cluster_over(
         let identity = Identity { cluster: ClusterId::from_bytes([1; 16]), node, incarnation, boot };
         let mut config = NodeConfig::new(identity, Membership::of_voters(ids().map(|id| (id, incarnation))));
         let tick = config.driver.tick.as_millis().try_into().expect("short");
-        config.exchange.insert(blockraft_exchange::Config::for_ticks_of(tick)).repair_ticks_max /= 10;
+        config.exchange.insert(blockraft_node_core::payloads::Config::for_ticks_of(tick)).repair_ticks_max /= 10;
         let transport = Arc::new(network.endpoint(Peer { node, incarnation, boot }));
         ids().filter(|peer| *peer != node).for_each(|peer| transport.set_peer(peer, Some(network.address())));
         let blocks = Arc::new(MemoryStore::new());

@@ -170,7 +170,7 @@ async fn parts_that_belong_together_start_again() {
 #[tokio::test(crate = "virtual_time")]
 async fn bounds_that_contradict_each_other_are_refused() {
     let mut config = lone(1, 1);
-    let mut exchange = blockraft_exchange::Config::for_ticks_of(10);
+    let mut exchange = blockraft_node_core::payloads::Config::for_ticks_of(10);
     exchange.grace_ticks = 1;
     config.exchange = Some(exchange);
     let refused = Kept::nothing().start(config).await;

@@ -9,7 +9,7 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::Multihash;
-use blockraft_exchange::ticket::PutId;
+use blockraft_node_core::payloads::ticket::PutId;
 use parking_lot::Mutex;
 use tokio::time::sleep;
 

@@ -108,7 +108,7 @@ impl Settings {
         let narrow = |field: &mut Option<u64>, default: u32| take(field, default.into()).map(|found| found as u32);
         let (tick_ms, core) = (DriverConfig::default().tick.as_millis() as u32, Options::default());
         let log = CompactionPolicy::default();
-        let catch_up = blockraft_exchange::Config::for_ticks_of(tick_ms).snapshot_tick_bytes_max;
+        let catch_up = blockraft_node_core::payloads::Config::for_ticks_of(tick_ms).snapshot_tick_bytes_max;
         Self {
             listen: keys.listen,
             block_bytes_max: take(&mut keys.block_bytes_max, BlockLimits::default().block_bytes_max().into()),
@@ -162,7 +162,7 @@ impl Settings {
                 return Err(SettingsError::OutOfRange { setting, range, found });
             }
             let tick_ms = u32::try_from(config.driver.tick.as_millis()).unwrap_or(u32::MAX).max(1);
-            let exchange = config.exchange.get_or_insert_with(|| blockraft_exchange::Config::for_ticks_of(tick_ms));
+            let exchange = config.exchange.get_or_insert_with(|| blockraft_node_core::payloads::Config::for_ticks_of(tick_ms));
             exchange.snapshot_tick_bytes_max = found.saturating_mul(tick_ms.into()) / 1_000;
         }
         config.driver.replica.core = self.times(config.driver.tick)?;

@@ -7,7 +7,7 @@ use std::path::Path;
 
 use blockraft_blocks::{Block, HashCode};
 use blockraft_catalog_rocksdb::{RocksTable, RocksTableOptions};
-use blockraft_exchange::status::SweepStatus;
+use blockraft_node_core::payloads::status::SweepStatus;
 use blockraft_log::LogStore;
 use blockraft_log_rocksdb::RocksLog;
 use blockraft_node::{Consistency, NewMember};

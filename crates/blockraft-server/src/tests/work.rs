@@ -12,7 +12,7 @@ use blockraft_backup::Repository;
 use blockraft_blocks::hooked::Hooked;
 use blockraft_blocks::{Block, BlockStore, HashCode, MemoryStore};
 use blockraft_catalog::MemoryTable;
-use blockraft_exchange::status::SweepStatus;
+use blockraft_node_core::payloads::status::SweepStatus;
 use blockraft_http::{HttpConfig, Server};
 use blockraft_log::MemoryDisk;
 use blockraft_node::{
@@ -187,7 +187,7 @@ impl Stores {
         let mut config = NodeConfig::new(identity, Membership::of_voters([(node, incarnation)]));
         (config.limits.inline_bytes_max, config.limits.request_timeout) = (inline_bytes_max, TIMEOUT);
         // Garbage collection frees the space at once, at both sizes.
-        config.exchange.insert(blockraft_exchange::Config::for_ticks_of(10)).deleted_blocks_max = 0;
+        config.exchange.insert(blockraft_node_core::payloads::Config::for_ticks_of(10)).deleted_blocks_max = 0;
         self.blocks.reopen();
         let parts = Parts {
             log: Box::new(self.counters.wrap(self.log.open())),

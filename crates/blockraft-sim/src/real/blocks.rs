@@ -7,7 +7,7 @@ use blockraft_blocks::{
     Block, BlockStore, DeleteOutcome, Lookup, Multihash, Page, PutOutcome, ReadError, VouchedBlock, VouchedStore,
     WriteError,
 };
-use blockraft_exchange::effect::Space;
+use blockraft_node_core::payloads::effect::Space;
 use tokio::time::sleep;
 
 use crate::fault::Fault;

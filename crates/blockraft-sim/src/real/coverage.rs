@@ -2,7 +2,7 @@
 
 use blockraft_catalog::cold::ColdChange;
 use blockraft_catalog::{AnyCommand, Command, GraphCommand, LifetimeCommand, Outcome, RequestCommand, Settled, batch};
-use blockraft_exchange::message::BulkHeader;
+use blockraft_node_core::payloads::message::BulkHeader;
 use blockraft_types::frames::node::{self, ForwardReply, ForwardResult, NodeMessage, NotProposed, ReadIndexReply};
 use blockraft_types::frames::{Kind, frame};
 use blockraft_types::Entry;

@@ -6,7 +6,7 @@ use std::sync::{OnceLock, Weak};
 
 use async_trait::async_trait;
 use blockraft_driver::high_water::HighWaterMark;
-use blockraft_exchange::message::Message;
+use blockraft_node_core::payloads::message::Message;
 use blockraft_types::frames::node::{self, NodeMessage};
 use blockraft_types::frames::{Kind, frame};
 use blockraft_node::WIRE_VERSIONS;

@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::sync::{Arc, OnceLock};
 
 use blockraft_catalog::MemoryTable;
-use blockraft_exchange::message::BulkHeader;
+use blockraft_node_core::payloads::message::BulkHeader;
 use blockraft_types::frames::{Kind, frame};
 use blockraft_log::{FailingWrite, FaultyLog, LogFaults, MemoryLog, Reached};
 use blockraft_node::simulation::{Process, TaskId, Work};

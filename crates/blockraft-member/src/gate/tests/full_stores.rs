@@ -6,10 +6,10 @@ use std::sync::Arc;
 use blockraft_blocks::{Block, HashCode, Multihash};
 use blockraft_core::ProposalTicket;
 use blockraft_driver::gate::{Admission, AppendGate, GateRefusal};
-use blockraft_exchange::effect::Space;
-use blockraft_exchange::input::StoreFailure;
-use blockraft_exchange::status::StoreStatus;
-use blockraft_exchange::{Config, Effect, Exchange, Identity, Input, PutId};
+use blockraft_node_core::payloads::effect::Space;
+use blockraft_node_core::payloads::input::StoreFailure;
+use blockraft_node_core::payloads::status::StoreStatus;
+use blockraft_node_core::payloads::{Config, Effect, Exchange, Identity, Input, PutId};
 use blockraft_types::{BootNonce, Incarnation, LogIndex, Membership, NodeId};
 use tokio::sync::{mpsc, watch};
 

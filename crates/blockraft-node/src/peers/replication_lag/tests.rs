@@ -1,4 +1,4 @@
-use blockraft_exchange::Reserve;
+use blockraft_node_core::payloads::Reserve;
 use blockraft_types::NodeId;
 
 use super::{LagReport, News};

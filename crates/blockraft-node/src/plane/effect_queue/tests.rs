@@ -1,5 +1,5 @@
 use blockraft_blocks::{Block, HashCode};
-use blockraft_exchange::effect::StoreIntent;
+use blockraft_node_core::payloads::effect::StoreIntent;
 use bytes::Bytes;
 use futures::FutureExt;
 

@@ -1,5 +1,5 @@
 use blockraft_blocks::{Block, HashCode};
-use blockraft_exchange::message::PushBegun;
+use blockraft_node_core::payloads::message::PushBegun;
 use blockraft_test_inputs::check_parser;
 use blockraft_types::{BootNonce, Incarnation};
 

@@ -5,7 +5,7 @@ use core::pin::pin;
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_exchange::Named;
+use blockraft_node_core::payloads::Named;
 use blockraft_member::replay::Spoken;
 use tokio::time::timeout;
 

@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use blockraft_blocks::{HashCode, Multihash};
-use blockraft_exchange::ticket::PutId;
+use blockraft_node_core::payloads::ticket::PutId;
 use tokio::time::timeout;
 
 use super::LatePuts;

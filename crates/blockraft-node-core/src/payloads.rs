@@ -1,0 +1,145 @@
+//! The data plane of a blockraft node, which decides when block payloads are sent, stored, fetched and deleted.
+//!
+//! The Raft log orders only the multihashes of blocks; their data (the payloads) is replicated separately. [`Exchange`]
+//! decides where to send a payload, when it counts as durable, and when to fetch or delete it. Its invariant is
+//! *payload first*: a node appends an entry to its log only after all the entry's payloads are durable on that node.
+//!
+//! The exchange is a deterministic state machine. It does no I/O, counts time in ticks, uses no randomness and never
+//! reads the bytes of a [`Payload`], so the same code runs in a node and in the simulator.
+//!
+//! [`Effect`]s ask the caller to write, read and send, and [`Input`]s report the results. The exchange takes no part in
+//! voting or in committing entries.
+//!
+//! # Dependencies
+//!
+//! Layer 1, built on `blockraft-types` and `blockraft-blocks` (for multihashes). The node runs one exchange next to its
+//! Raft replica, in the same loop, and performs the effects; this part of the node is called the *shell*. Each
+//! responsibility has its own module:
+//!
+//! ```text
+//!   put at this node ──> dissemination ── lane ──> peers          push from a peer, fetched payload
+//!                              │                                        │
+//!                              ▼                                        ▼
+//!   proposal at the leader ─> proposal ────────> ledger <──────────── arrivals
+//!   entries from the leader ─> gate ───────────>   ▲  │ ▲
+//!   repairs, what is missing ─> fetch              │  ▼ └── inline (bodies out of applied entries)
+//!   snapshots: exports (given) and import (got)    │
+//!                                     log_names, serve   reclamation
+//! ```
+//!
+//! # Example
+//!
+//! In a single-node cluster, a put is ready as soon as its payload is durable, and its entry may enter the log.
+//!
+//! ```
+//! use blockraft_blocks::{HashCode, Multihash};
+//! use blockraft_node_core::payloads::{Admission, Config, Effect, Exchange, Identity, Input, Named, ProposalTicket, PutId};
+//! use blockraft_types::{BootNonce, Incarnation, LogIndex, Membership, NodeId, Term};
+//!
+//! let me = NodeId(1);
+//! let incarnation = Incarnation::from_bytes([7; 16]);
+//! let identity = Identity { node: me, incarnation, boot: BootNonce(1) };
+//! let mut exchange = Exchange::new(identity, Config::for_ticks_of(10))?;
+//! exchange.step(Input::Membership { membership: Membership::of_voters([(me, incarnation)]) });
+//! exchange.step(Input::ReplayFinished { applied: LogIndex::ZERO });
+//! exchange.step(Input::Leader { term: Term(1), leader: Some(me) });
+//!
+//! let block = Named { name: Multihash::of(HashCode::Sha2_256, b"hello"), length: 5 };
+//! exchange.step(Input::Put { op: PutId(1), payload: block });
+//! assert!(matches!(exchange.take_effects()[..], [Effect::Store { payload, .. }] if payload == block));
+//!
+//! // The shell wrote and synced it.
+//! exchange.step(Input::Stored { name: block.name, result: Ok(()) });
+//! assert!(matches!(exchange.take_effects()[..], [Effect::PutReady { op: PutId(1), .. }]));
+//!
+//! assert_eq!(exchange.reserve_proposal(ProposalTicket(1), &[block], None), Admission::Enter);
+//! # Ok::<(), blockraft_node_core::payloads::config::ConfigError>(())
+//! ```
+//!
+//! # Caller requirements
+//!
+//! 1. **Use one loop.** Step the Raft core and the exchange on one thread, and perform all effects after every step.
+//! 2. **Report only durable state.** What `Stored`, `Removed` and `Statted` report must survive a power failure.
+//! 3. **Verify first.** Create a payload only from bytes whose hash this node or a trusted member has verified. Check
+//!    bytes received with a [`BulkHeader`] against its multihash or the sender's checksum. Drop them if the check
+//!    fails; the fetch then times out.
+//! 4. **Before passing an append to the core**, call [`Exchange::reserve_append`] and pass only the admitted prefix.
+//!    Queue the rest, in order, until [`Effect::GateMoved`]. If you discard queued or admitted entries, report
+//!    [`Input::AppendDropped`].
+//! 5. **Before passing a proposal to the core**, call [`Exchange::reserve_proposal`]. Close the proposal once its entry
+//!    is reported as appended or refused. Close every put that was reported ready ([`Input::PutClosed`]), even if the
+//!    client has disconnected.
+//! 6. **Report log changes**: `Appended` and `Truncated` right after the core's step, `Persisted` with each receipt,
+//!    and `Applied` in order. Report `Compacted` only after the compaction is synced and the catalog is flushed to the
+//!    same index. Never compact beyond [`Exchange::compaction_floor`].
+//! 7. **At startup**, report the membership, every uncompacted entry as `Replayed`, the applied inlined bodies as
+//!    `InlineApplied` (as fast as [`Exchange::has_room_for_inline`] allows), and then `ReplayFinished`. The loop can
+//!    run during the replay; only compaction and reclamation wait for it.
+//! 8. **Serve catalog row queries in the loop**, so that each result reflects exactly the entries reported as
+//!    `Applied`.
+//!
+//! # Errors
+//!
+//! No call fails. An unsuccessful put ends in [`Effect::PutFailed`], an unsuccessful proposal in
+//! [`Effect::ProposalRefused`]; in either case no entry entered the log, and a retry is safe. A failed sync poisons the
+//! store until the process restarts: all waiting puts and proposals are refused.
+//!
+//! # Limits
+//!
+//! Every queue has a limit in [`Config`] and is reported in [`Status`]. Memory use grows with the multihashes in the
+//! uncompacted log, the staged blocks and the open puts, but not with the size of the store.
+
+pub mod config;
+pub mod debt;
+pub mod effect;
+pub mod exchange;
+pub mod identity;
+pub mod input;
+pub mod manifest;
+pub mod message;
+pub mod payload;
+pub mod status;
+pub mod ticket;
+
+mod arrivals;
+mod cursor_map;
+mod dissemination;
+mod eviction;
+mod fetch;
+mod fetch_window;
+mod gate;
+mod inline;
+mod kept_log;
+mod lane;
+mod ledger;
+mod log_names;
+mod lost_blocks;
+mod proposal;
+mod reclamation;
+mod repair;
+mod room;
+mod room_watch;
+mod seeded_map;
+mod serve;
+mod shedding;
+mod snapshot_exports;
+mod snapshot_import;
+mod tickets;
+mod view;
+mod write_queue;
+
+pub use config::Config;
+pub use debt::{Debt, Measure, Reserve, reserve};
+pub use effect::{Admission, Effect};
+pub use exchange::Exchange;
+pub use identity::Identity;
+pub use input::Input;
+pub use ledger::record::Holder;
+pub use manifest::{Chunk, Manifest, ManifestRow, Rest, Sealed};
+pub use message::{BulkHeader, Message};
+pub use payload::{EntryNames, Named, Payload};
+pub use status::Status;
+pub use ticket::{ProposalTicket, PutId};
+
+#[cfg(test)]
+mod tests;

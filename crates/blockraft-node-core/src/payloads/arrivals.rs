@@ -1,0 +1,79 @@
+//! Payloads announced by peers but not received yet.
+//!
+//! A fetch of a block starts only when no push of the block is on its way; otherwise the bytes would cross the network
+//! twice. A lost announcement has no other cost.
+//!
+//! Announcements and payloads take different lanes, so an announcement may come last. If the payload was refused, such
+//! an announcement would delay the fetch in vain. So the latest refusals are remembered.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use blockraft_blocks::Multihash;
+use blockraft_types::{BootNonce, NodeId, RemoteTicket};
+
+use crate::payloads::message::PushBegun;
+use crate::payloads::seeded_map::{NameMap, seeded_map};
+
+#[derive(Debug)]
+pub(crate) struct Arrivals {
+    boot: BootNonce,
+    /// For each peer, the deadline of each announced payload.
+    deadlines: BTreeMap<NodeId, NameMap<u64>>,
+    /// For each peer, the latest refused pushes.
+    refused: BTreeMap<NodeId, BTreeSet<RemoteTicket>>,
+    /// No deadline is earlier, so that most ticks need no search.
+    earliest: u64,
+}
+
+impl Arrivals {
+    pub(crate) const fn new(boot: BootNonce) -> Self {
+        Self { boot, deadlines: BTreeMap::new(), refused: BTreeMap::new(), earliest: u64::MAX }
+    }
+
+    /// Expects a push from `peer` until `deadline`, unless `announced_max` payloads are already expected from the peer.
+    pub(crate) fn announce(&mut self, push: PushBegun, peer: NodeId, deadline: u64, announced_max: usize) {
+        let PushBegun { ticket, name, .. } = push;
+        if self.refused.get_mut(&peer).is_some_and(|refused| refused.remove(&ticket)) {
+            return;
+        }
+        let deadlines = self.deadlines.entry(peer).or_insert_with(|| seeded_map(self.boot));
+        if deadlines.len() < announced_max || deadlines.contains_key(&name) {
+            deadlines.insert(name, deadline);
+            self.earliest = self.earliest.min(deadline);
+        }
+    }
+
+    /// Ends the wait: the payload arrived, or never will.
+    pub(crate) fn end(&mut self, name: Multihash, peer: NodeId) {
+        if let Some(deadlines) = self.deadlines.get_mut(&peer) {
+            deadlines.swap_remove(&name);
+        }
+    }
+
+    /// Remembers a refused push among the latest `refused_max` of the peer.
+    pub(crate) fn refuse(&mut self, ticket: RemoteTicket, peer: NodeId, refused_max: usize) {
+        let refused = self.refused.entry(peer).or_default();
+        refused.insert(ticket);
+        if refused_max < refused.len() {
+            refused.pop_first();
+        }
+    }
+
+    /// Forgets all pushes of `peer`.
+    pub(crate) fn disconnect(&mut self, peer: NodeId) {
+        self.refused.remove(&peer);
+        self.deadlines.remove(&peer);
+    }
+
+    /// Forgets overdue announcements.
+    pub(crate) fn tick(&mut self, now: u64) {
+        if self.earliest <= now {
+            self.deadlines.values_mut().for_each(|deadlines| deadlines.retain(|_, deadline| now < *deadline));
+            self.earliest = self.deadlines.values().flat_map(NameMap::values).copied().min().unwrap_or(u64::MAX);
+        }
+    }
+
+    pub(crate) fn is_arriving(&self, name: Multihash) -> bool {
+        self.deadlines.values().any(|deadlines| deadlines.contains_key(&name))
+    }
+}

@@ -1,0 +1,561 @@
+//! Dissemination of this node's puts to all members.
+//!
+//! Each payload is pushed to all members at once. A put is ready when a commit quorum has a durable copy: a majority of
+//! every active configuration, including the leader.
+//!
+//! Pushes are advisory: a full lane is skipped, and the peer fetches the payload when the entry arrives. A put queues
+//! for room only in the leader's lane, or in all full lanes while the expected holders form no quorum.
+//!
+//! The local write waits while the store has a large backlog. A put at a follower can end without that write; the gate then
+//! fetches the block. On a full disk, the pushes wait for the local write to succeed.
+
+mod spread;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use blockraft_blocks::Multihash;
+use blockraft_types::{BootNonce, NodeId};
+use smallvec::SmallVec;
+
+use crate::payloads::config::Config;
+use crate::payloads::dissemination::spread::{Ask, Spread};
+use crate::payloads::effect::{Effect, PutFailure, Space};
+use crate::payloads::input::{PushOutcome, StoreFailure};
+use crate::payloads::lane::Lane;
+use crate::payloads::ledger::Ledger;
+use crate::payloads::ledger::record::{Holder, Waiter};
+use crate::payloads::message::{Message, PushBegun, Verdict};
+use crate::payloads::payload::Payload;
+use crate::payloads::seeded_map::{NameMap, SeededMap, seeded_map, shrink};
+use crate::payloads::status::LaneStatus;
+use crate::payloads::ticket::PutId;
+use crate::payloads::tickets::Tickets;
+use crate::payloads::view::View;
+use crate::payloads::write_queue::{Place, WriteQueue};
+
+#[derive(Debug)]
+pub(crate) struct Dissemination<P> {
+    /// A transfer per block: puts of the same block share a transfer.
+    transfers: NameMap<Transfer<P>>,
+    puts: SeededMap<PutId, Put>,
+    unwritten: WriteQueue,
+    pushes: SeededMap<u64, Push>,
+    /// The pushes whose bytes the lanes still hold. A put leaves them behind when a quorum has the block.
+    sending: SeededMap<(Multihash, NodeId), u64>,
+    lanes: BTreeMap<NodeId, Lane>,
+    bytes: u64,
+    /// The part of `bytes` that the local store is writing.
+    storing_bytes: u64,
+}
+
+#[derive(Debug)]
+struct Transfer<P> {
+    payload: P,
+    /// In ascending order.
+    puts: SmallVec<PutId, 1>,
+    spread: Spread,
+    /// Whether all of `puts` were reported as ready.
+    is_ready: bool,
+    /// The place in `Dissemination::unwritten`.
+    place: Option<Place>,
+    is_local_pending: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Put {
+    name: Multihash,
+    deadline: u64,
+    stage: PutStage,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum PutStage {
+    Waiting,
+    /// `PutReady` was reported.
+    Ready,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Push {
+    to: NodeId,
+    name: Multihash,
+    length: u32,
+    /// The tick at which the current stage began; `u64::MAX` once found overdue.
+    since: u64,
+    stage: PushStage,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum PushStage {
+    /// The lane holds the bytes.
+    Sending,
+    /// The lane has finished, and only the receipt is missing.
+    Sent,
+}
+
+/// The context of a step.
+#[derive(Debug)]
+pub(crate) struct Round<'a, P> {
+    pub(crate) now: u64,
+    pub(crate) config: &'a Config,
+    pub(crate) view: &'a View,
+    pub(crate) ledger: &'a mut Ledger<P>,
+    pub(crate) tickets: &'a mut Tickets,
+    pub(crate) out: &'a mut Vec<Effect<P>>,
+}
+
+impl<P: Payload> Dissemination<P> {
+    pub(crate) fn new(boot: BootNonce) -> Self {
+        Self {
+            transfers: seeded_map(boot),
+            puts: seeded_map(boot),
+            unwritten: WriteQueue::new(),
+            pushes: seeded_map(boot),
+            sending: seeded_map(boot),
+            lanes: BTreeMap::new(),
+            bytes: 0,
+            storing_bytes: 0,
+        }
+    }
+
+    /// Whether the lane to `peer` still holds the bytes of a push of `name`, also of a put that has ended.
+    pub(crate) fn is_sending(&self, name: Multihash, peer: NodeId) -> bool {
+        self.sending.contains_key(&(name, peer))
+    }
+
+    /// Whether a put of `length` bytes would be taken.
+    pub(crate) fn has_room(&self, length: u32, config: &Config) -> bool {
+        self.puts.len() < config.puts_max && (self.bytes == 0 || self.bytes + u64::from(length) <= config.put_bytes_max)
+    }
+
+    /// Accepts a put, and begins its local write and its pushes as far as there is room.
+    pub(crate) fn put(&mut self, op: PutId, payload: &P, round: &mut Round<'_, P>) {
+        let name = payload.name();
+        let deadline = round.now.saturating_add(round.config.put_ticks_max);
+        self.puts.insert(op, Put { name, deadline, stage: PutStage::Waiting });
+        let length = u64::from(payload.length());
+        let transfer = self.transfers.entry(name).or_insert_with(|| {
+            self.bytes += length;
+            round.ledger.lease(name, Holder::Proposer);
+            Transfer {
+                payload: payload.clone(),
+                puts: SmallVec::new(),
+                spread: Spread::default(),
+                is_ready: false,
+                place: None,
+                is_local_pending: false,
+            }
+        });
+        transfer.puts.insert(transfer.puts.partition_point(|open| *open < op), op);
+        transfer.is_ready = false;
+        transfer.place.get_or_insert_with(|| self.unwritten.push(name, payload.length()));
+        self.write_waiting(name, round);
+        self.advance(name, round);
+    }
+
+    /// Begins waiting local writes, after a put or a store operation of the block `name`.
+    ///
+    /// The backlog of the store has a limit of its own, because a write holds its payload even after the put has closed.
+    pub(crate) fn write_waiting(&mut self, name: Multihash, round: &mut Round<'_, P>) {
+        if !self.unwritten.is_empty() && round.ledger.needs_no_write(name) {
+            self.write(name, round);
+        }
+        let backlog_max = round.config.put_bytes_max.saturating_add(round.config.arriving_bytes_max);
+        while let Some(first) = self.unwritten.pop(round.ledger.storing_bytes(), backlog_max) {
+            self.write(first, round);
+        }
+    }
+
+    /// Hands the payload to the ledger, if the local write is waiting.
+    fn write(&mut self, name: Multihash, round: &mut Round<'_, P>) {
+        let Some(transfer) = self.transfers.get_mut(&name) else { return };
+        let Some(place) = transfer.place.take() else { return };
+        let length = u64::from(transfer.payload.length());
+        self.unwritten.remove(place);
+        if !core::mem::replace(&mut transfer.is_local_pending, true) {
+            self.storing_bytes += length;
+        }
+        round.ledger.store(transfer.payload.clone(), Waiter::Put, Space::Common, round.out);
+    }
+
+    /// The staged blocks and bytes of this node, with the puts whose local write hasn't begun.
+    pub(crate) fn staged(&self, ledger: &Ledger<P>) -> (usize, u64) {
+        let (blocks, bytes) = ledger.staged();
+        (blocks + self.unwritten.len(), bytes + self.unwritten.bytes())
+    }
+
+    pub(crate) fn is_open(&self, op: PutId) -> bool {
+        self.puts.contains_key(&op)
+    }
+
+    /// Closes a put.
+    pub(crate) fn close(&mut self, op: PutId, round: &mut Round<'_, P>) {
+        let Some(put) = self.puts.swap_remove(&op) else { return };
+        let Some(transfer) = self.transfers.get_mut(&put.name) else { return };
+        transfer.puts.retain(|open| *open != op);
+        if transfer.puts.is_empty() {
+            self.bytes -= u64::from(transfer.payload.length());
+            if transfer.is_local_pending {
+                self.storing_bytes -= u64::from(transfer.payload.length());
+            }
+            if let Some(place) = transfer.place {
+                self.unwritten.remove(place);
+            }
+            self.transfers.swap_remove(&put.name);
+            round.ledger.release(put.name, Holder::Proposer);
+        }
+    }
+
+    /// Records the local store's answer.
+    pub(crate) fn stored(&mut self, name: Multihash, result: Result<(), StoreFailure>, round: &mut Round<'_, P>) {
+        let Some(transfer) = self.transfers.get_mut(&name) else { return };
+        if core::mem::take(&mut transfer.is_local_pending) {
+            self.storing_bytes -= u64::from(transfer.payload.length());
+        }
+        match result {
+            Ok(()) => {
+                transfer.spread.add_holder(round.view.me());
+                self.advance(name, round);
+            }
+            Err(failure) => {
+                let reason = match failure {
+                    StoreFailure::Full => PutFailure::Full,
+                    StoreFailure::Poisoned => PutFailure::Poisoned,
+                };
+                for op in transfer.puts.clone() {
+                    self.fail(op, reason, round);
+                }
+            }
+        }
+    }
+
+    /// Handles a receipt for the push `counter` of this process.
+    pub(crate) fn receipt(
+        &mut self,
+        from: NodeId,
+        counter: u64,
+        (name, verdict): (Multihash, Verdict),
+        round: &mut Round<'_, P>,
+    ) {
+        let matches = |push: &Push| push.to == from && push.name == name;
+        let Some(Push { length, .. }) = self.pushes.get(&counter).copied().filter(matches) else { return };
+        self.end_push(counter);
+        let lane = self.lanes.entry(from).or_default();
+        match verdict {
+            Verdict::Durable => lane.kept(length),
+            Verdict::Refused(_) => lane.wasted(length, round.now, round.config),
+        }
+        if let Some(transfer) = self.transfers.get_mut(&name) {
+            match verdict {
+                Verdict::Durable => {
+                    transfer.spread.set_ask(from, Ask::Pushed { counter });
+                    transfer.spread.add_holder(from);
+                }
+                Verdict::Refused(_) => {
+                    transfer.spread.set_ask(from, Ask::Failed { at: round.now });
+                }
+            }
+            self.advance(name, round);
+        }
+        self.fill(from, round);
+    }
+
+    /// Records the end of a push on the bulk lane.
+    pub(crate) fn push_ended(&mut self, to: NodeId, counter: u64, outcome: PushOutcome, round: &mut Round<'_, P>) {
+        let Some(push) = self.pushes.get_mut(&counter).filter(|push| push.to == to) else { return };
+        match outcome {
+            PushOutcome::Sent => {
+                push.stage = PushStage::Sent;
+                push.since = round.now;
+                let sent = (push.name, to);
+                self.sending.swap_remove(&sent);
+            }
+            PushOutcome::Failed => {
+                self.fail_push(counter, round);
+                self.fill(to, round);
+            }
+        }
+    }
+
+    /// Handles a closed connection: all pushes over the connection are lost.
+    pub(crate) fn disconnected(&mut self, peer: NodeId, round: &mut Round<'_, P>) {
+        let lost = sorted_keys(&self.pushes, |push| push.to == peer);
+        if let Some(lane) = self.lanes.get_mut(&peer) {
+            lane.widen();
+            for name in core::mem::take(&mut lane.waiting) {
+                if let Some(transfer) = self.transfers.get_mut(&name) {
+                    transfer.spread.forget_ask(peer);
+                }
+            }
+        }
+        for counter in lost {
+            self.fail_push(counter, round);
+        }
+        self.advance_all(round);
+    }
+
+    /// Reacts to a changed leader, configuration or connection.
+    pub(crate) fn advance_all(&mut self, round: &mut Round<'_, P>) {
+        // A block that is on its way to all members can only become ready.
+        let may_move = |Transfer { spread, is_ready, .. }: &Transfer<P>| {
+            !is_ready && (!spread.reaches(round.view.targets()) || round.view.may_propose(|node| spread.holds(node)))
+        };
+        for name in sorted_keys(&self.transfers, may_move) {
+            self.advance(name, round);
+        }
+    }
+
+    pub(crate) fn tick(&mut self, round: &mut Round<'_, P>) {
+        let is_overdue = |push: &Push| push.since.saturating_add(round.config.push_ticks_max) <= round.now;
+        for counter in sorted_keys(&self.pushes, is_overdue) {
+            let Some(push) = self.pushes.get(&counter).copied() else { continue };
+            // A lane still holding the bytes keeps its debt; otherwise a stalled peer would cost more and more memory.
+            if push.stage == PushStage::Sent {
+                self.lanes.entry(push.to).or_default().wasted(push.length, round.now, round.config);
+                self.fail_push(counter, round);
+                continue;
+            }
+            if let Some(push) = self.pushes.get_mut(&counter) {
+                push.since = u64::MAX;
+            }
+            if let Some(transfer) = self.transfers.get_mut(&push.name)
+                && transfer.spread.ask(push.to) == Some(Ask::Pushed { counter })
+                && !transfer.spread.holds(push.to)
+            {
+                transfer.spread.set_ask(push.to, Ask::Late { counter });
+            }
+        }
+        self.lanes.values_mut().for_each(|lane| lane.tick(round.now));
+        // Overdue pushes have made room, and pauses may have ended.
+        let queues = self.lanes.iter().filter(|(_, lane)| !lane.waiting.is_empty());
+        for peer in queues.map(|(peer, _)| *peer).collect::<Vec<_>>() {
+            self.fill(peer, round);
+        }
+        let late = |put: &Put| put.stage == PutStage::Waiting && put.deadline <= round.now;
+        // As long as bytes of the block are on their way, the put may succeed. A receipt mustn't outlive the staged block.
+        let last = round.config.grace_ticks - round.config.push_ticks_max - round.config.put_ticks_max;
+        let goes_on =
+            |put: &Put| round.now < put.deadline.saturating_add(last) && self.may_arrive(put.name, round.view);
+        for op in sorted_keys(&self.puts, |put| late(put) && !goes_on(put)) {
+            self.fail(op, PutFailure::NoQuorum, round);
+        }
+        self.advance_all(round);
+        shrink(&mut self.pushes);
+        shrink(&mut self.sending);
+    }
+
+    /// Fails the puts that full peers have kept from a quorum for a quarter of their time. The caller then learns of the
+    /// refusal before a time limit of its own makes the outcome unknown.
+    pub(crate) fn fail_without_room(&mut self, full_peers: &[NodeId], round: &mut Round<'_, P>) {
+        if full_peers.is_empty() {
+            return;
+        }
+        let rest = round.config.put_ticks_max - round.config.put_ticks_max / 4;
+        let is_blocked = |put: &Put| {
+            let holds = |node| self.transfers.get(&put.name).is_some_and(|transfer| transfer.spread.holds(node));
+            let may_hold = |node| holds(node) || !full_peers.contains(&node);
+            let is_leader_full = round.view.leader().is_some_and(|leader| !may_hold(leader));
+            put.deadline.saturating_sub(rest) <= round.now && (is_leader_full || !round.view.is_quorum(may_hold))
+        };
+        for op in sorted_keys(&self.puts, is_blocked) {
+            self.fail(op, PutFailure::NoQuorum, round);
+        }
+    }
+
+    /// Fails all open puts, because the store accepts no more writes.
+    pub(crate) fn poisoned(&mut self, round: &mut Round<'_, P>) {
+        for op in sorted_keys(&self.puts, |_| true) {
+            self.fail(op, PutFailure::Poisoned, round);
+        }
+    }
+
+    /// Whether the block gets its quorum once the late pushes have arrived.
+    fn may_arrive(&self, name: Multihash, view: &View) -> bool {
+        let Some(transfer) = self.transfers.get(&name) else { return false };
+        let is_moving = |ask| matches!(ask, Ask::Late { counter } if self.pushes.contains_key(&counter));
+        view.may_propose(|node| transfer.spread.holds(node) || transfer.spread.ask(node).is_some_and(is_moving))
+    }
+
+    pub(crate) fn puts(&self) -> usize {
+        self.puts.len()
+    }
+
+    pub(crate) const fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
+    /// The bytes of open puts that the local store is writing.
+    pub(crate) const fn storing_bytes(&self) -> u64 {
+        self.storing_bytes
+    }
+
+    pub(crate) fn lanes(&self) -> Vec<LaneStatus> {
+        self.lanes.iter().map(|(peer, lane)| lane.status(*peer)).collect()
+    }
+
+    /// Moves a transfer as far as possible.
+    fn advance(&mut self, name: Multihash, round: &mut Round<'_, P>) {
+        let Some(transfer) = self.transfers.get_mut(&name) else { return };
+        if transfer.spread.reaches(round.view.targets()) {
+            // No member is left to push to, or to queue for.
+            return transfer.tell_ready(&mut self.puts, round);
+        }
+        if let Some(last) = round.now.checked_sub(round.config.retry_ticks.max(1)) {
+            transfer.spread.forget_failures(last);
+        }
+        self.push_where_there_is_room(name, round);
+        self.queue_where_needed(name, round);
+        if let Some(transfer) = self.transfers.get_mut(&name) {
+            transfer.tell_ready(&mut self.puts, round);
+        }
+    }
+
+    fn push_where_there_is_room(&mut self, name: Multihash, round: &mut Round<'_, P>) {
+        let Some(transfer) = self.transfers.get_mut(&name) else { return };
+        if round.ledger.is_full() && !transfer.spread.holds(round.view.me()) {
+            // The local write will probably fail, and the put with it.
+            return;
+        }
+        let length = transfer.payload.length();
+        let mut to_push = SmallVec::<NodeId, 6>::new();
+        for &peer in round.view.targets() {
+            if transfer.spread.holds(peer) || transfer.spread.ask(peer).is_some() {
+                continue;
+            }
+            if let Some(&counter) = self.sending.get(&(name, peer)) {
+                // An earlier put of the same block left its push behind.
+                transfer.spread.set_ask(peer, Ask::Late { counter });
+                continue;
+            }
+            let lane = self.lanes.entry(peer).or_default();
+            if lane.waiting.is_empty() && lane.has_room(length, round.now, round.config) {
+                to_push.push(peer);
+            } else {
+                lane.skip(length);
+                transfer.spread.set_ask(peer, Ask::Skipped);
+            }
+        }
+        for peer in to_push {
+            self.push(name, peer, round);
+        }
+    }
+
+    /// Queues the put for the leader's skipped lane, and for all skipped lanes if the current and expected holders form no
+    /// quorum. Expected are this node while its store makes progress, and peers with a push on a lane that isn't doubtful.
+    /// A place in a queue promises no holder: the peer of that lane may have stalled.
+    fn queue_where_needed(&mut self, name: Multihash, round: &mut Round<'_, P>) {
+        let Some(transfer) = self.transfers.get_mut(&name) else { return };
+        let is_expected = |node| match transfer.spread.ask(node) {
+            Some(Ask::Pushed { .. }) => !self.lanes.get(&node).is_some_and(Lane::is_doubtful),
+            _ => node == round.view.me() && transfer.is_local_pending && !round.ledger.is_stalled(),
+        };
+        let expects_quorum = round.view.is_quorum(|node| transfer.spread.holds(node) || is_expected(node));
+        let mut queued = Vec::new();
+        for &peer in round.view.targets() {
+            let is_leader = round.view.leader() == Some(peer);
+            if transfer.spread.ask(peer) == Some(Ask::Skipped) && (is_leader || !expects_quorum) {
+                transfer.spread.set_ask(peer, Ask::Queued);
+                self.lanes.entry(peer).or_default().waiting.push_back(name);
+                queued.push(peer);
+            }
+        }
+        for peer in queued {
+            self.fill(peer, round);
+        }
+    }
+
+    /// Pushes queued blocks while the lane has room.
+    fn fill(&mut self, peer: NodeId, round: &mut Round<'_, P>) {
+        loop {
+            let Some(lane) = self.lanes.get_mut(&peer) else { return };
+            let Some(name) = lane.waiting.front().copied() else { return };
+            let queued = self
+                .transfers
+                .get(&name)
+                .filter(|transfer| transfer.spread.ask(peer) == Some(Ask::Queued))
+                .map(|transfer| transfer.payload.length());
+            if let Some(length) = queued
+                && !lane.has_room(length, round.now, round.config)
+            {
+                return;
+            }
+            lane.waiting.pop_front();
+            if queued.is_some() {
+                self.push(name, peer, round);
+            }
+        }
+    }
+
+    fn push(&mut self, name: Multihash, to: NodeId, round: &mut Round<'_, P>) {
+        let Some(transfer) = self.transfers.get_mut(&name) else { return };
+        let length = transfer.payload.length();
+        let counter = round.tickets.draw();
+        let ticket = round.tickets.remote(counter);
+        transfer.spread.set_ask(to, Ask::Pushed { counter });
+        self.lanes.entry(to).or_default().take(length);
+        self.pushes.insert(counter, Push { to, name, length, since: round.now, stage: PushStage::Sending });
+        self.sending.insert((name, to), counter);
+        round.out.push(Effect::Send { to, message: Message::PushBegun(PushBegun { ticket, name, length }) });
+        round.out.push(Effect::Push { to, ticket, payload: transfer.payload.clone() });
+    }
+
+    fn end_push(&mut self, counter: u64) {
+        let Some(push) = self.pushes.swap_remove(&counter) else { return };
+        if self.sending.get(&(push.name, push.to)) == Some(&counter) {
+            self.sending.swap_remove(&(push.name, push.to));
+        }
+        if let Some(lane) = self.lanes.get_mut(&push.to) {
+            lane.give_back(push.length);
+        }
+    }
+
+    fn fail_push(&mut self, counter: u64, round: &mut Round<'_, P>) {
+        let Some(push) = self.pushes.get(&counter).copied() else { return };
+        self.end_push(counter);
+        if let Some(transfer) = self.transfers.get_mut(&push.name)
+            && !transfer.spread.holds(push.to)
+        {
+            transfer.spread.set_ask(push.to, Ask::Failed { at: round.now });
+            self.advance(push.name, round);
+        }
+    }
+
+    fn fail(&mut self, op: PutId, reason: PutFailure, round: &mut Round<'_, P>) {
+        if self.puts.get(&op).is_some_and(|put| put.stage == PutStage::Waiting) {
+            self.close(op, round);
+            round.out.push(Effect::PutFailed { op, reason });
+        }
+    }
+}
+
+impl<P> Transfer<P> {
+    /// Reports the waiting puts as ready, if a quorum holds the block.
+    fn tell_ready(&mut self, puts: &mut SeededMap<PutId, Put>, round: &mut Round<'_, P>) {
+        if !round.view.may_propose(|node| self.spread.holds(node)) {
+            return;
+        }
+        // A peer without a push fetches the block when the entry arrives, and a later push would be a second copy.
+        self.spread.leave_queues();
+        if core::mem::replace(&mut self.is_ready, true) {
+            return;
+        }
+        for op in &self.puts {
+            if let Some(put) = puts.get_mut(op)
+                && put.stage == PutStage::Waiting
+            {
+                put.stage = PutStage::Ready;
+                // `collect` would sort the holders in a list of their own first.
+                let mut holders = BTreeSet::new();
+                holders.extend(self.spread.holders());
+                round.out.push(Effect::PutReady { op: *op, holders });
+            }
+        }
+    }
+}
+
+/// The keys of the values that `picks` accepts, in ascending order, which doesn't depend on earlier removals.
+fn sorted_keys<K: Ord + Copy, V>(map: &SeededMap<K, V>, picks: impl Fn(&V) -> bool) -> Vec<K> {
+    let mut keys: Vec<K> = map.iter().filter(|(_, value)| picks(value)).map(|(key, _)| *key).collect();
+    keys.sort_unstable();
+    keys
+}

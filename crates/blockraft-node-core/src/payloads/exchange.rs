@@ -1,0 +1,596 @@
+//! The data plane of a node: events in, effects out.
+
+mod applying;
+mod bucket;
+mod questions;
+mod repairs;
+mod shortage;
+mod snapshots;
+
+use blockraft_blocks::Multihash;
+use blockraft_types::{LogIndex, NodeId, Position, RemoteTicket};
+
+use crate::payloads::arrivals::Arrivals;
+use crate::payloads::config::{Config, ConfigError};
+use crate::payloads::debt::Measure;
+use crate::payloads::dissemination::{self, Dissemination};
+use crate::payloads::effect::{Admission, Effect, ProposalRefusal, PutFailure, Space};
+use crate::payloads::eviction::Eviction;
+use crate::payloads::fetch::{self, Fetches, Purpose};
+use crate::payloads::gate::{Gate, GateMove};
+use crate::payloads::identity::Identity;
+use crate::payloads::inline::Inlines;
+use crate::payloads::input::{Input, StoreFailure};
+use crate::payloads::ledger::record::{Holder, Waiter};
+use crate::payloads::ledger::{Completed, Ledger, LogEnd};
+use crate::payloads::log_names::LogNames;
+use crate::payloads::message::{BulkHeader, Message, Receipt, RefusalReason, Verdict};
+use crate::payloads::payload::{EntryNames, Named, Payload};
+use crate::payloads::proposal::{Proposals, Settled};
+use crate::payloads::reclamation::Reclamation;
+use crate::payloads::repair::Repairs;
+use crate::payloads::room_watch::{NOTICE_COUNTER, RoomWatch};
+use crate::payloads::serve::Serves;
+use crate::payloads::snapshot_exports::SnapshotExports;
+use crate::payloads::snapshot_import::SnapshotImport;
+use crate::payloads::ticket::{ProposalTicket, PutId};
+use crate::payloads::tickets::Tickets;
+use crate::payloads::view::View;
+
+/// The data plane of a node as a plain value; the crate page lists the duties of its owner.
+#[derive(Debug)]
+pub struct Exchange<P> {
+    config: Config,
+    now: u64,
+    view: View,
+    tickets: Tickets,
+    ledger: Ledger<P>,
+    log: LogNames,
+    gate: Gate,
+    proposals: Proposals,
+    dissemination: Dissemination<P>,
+    arrivals: Arrivals,
+    pub(crate) fetches: Fetches,
+    serves: Serves,
+    repairs: Repairs,
+    room_watch: RoomWatch<P>,
+    inlines: Inlines<P>,
+    reclamation: Reclamation,
+    eviction: Eviction,
+    /// Tells by the bond of a row whether a snapshot does without its payload.
+    is_left_out: fn(&[u8]) -> bool,
+    is_dispensable: fn(&[u8]) -> bool,
+    exports: SnapshotExports,
+    import: SnapshotImport,
+    /// The last entry applied on this node.
+    applied: LogIndex,
+    /// The last entry that was applied before this process started.
+    replayed: LogIndex,
+    /// The last compacted index, and the index up to which the ledger has released the compacted names.
+    compacted: LogIndex,
+    let_go: LogIndex,
+    /// The leader's view of the logs, for computing debts; none unless this node leads.
+    measure: Option<Measure>,
+    length_conflicts: u64,
+    /// Whether an event may have made a fetch possible.
+    may_fetch: bool,
+    out: Vec<Effect<P>>,
+}
+
+impl<P: Payload> Exchange<P> {
+    /// Creates an empty exchange, to be told the membership, the log (`Replayed`, then `ReplayFinished`) and the
+    /// connections.
+    ///
+    /// # Errors
+    ///
+    /// [`ConfigError`] if the settings contradict each other.
+    pub fn new(identity: Identity, config: Config) -> Result<Self, ConfigError> {
+        config.check()?;
+        Ok(Self {
+            now: 0,
+            view: View::new(identity.node),
+            tickets: Tickets::new(identity.incarnation, identity.boot),
+            ledger: Ledger::new(&config, identity.boot),
+            log: LogNames::default(),
+            gate: Gate::default(),
+            proposals: Proposals::default(),
+            dissemination: Dissemination::new(identity.boot),
+            arrivals: Arrivals::new(identity.boot),
+            fetches: Fetches::default(),
+            serves: Serves::default(),
+            repairs: Repairs::default(),
+            room_watch: RoomWatch::new(config.full_ticks),
+            inlines: Inlines::new(),
+            reclamation: Reclamation::new(),
+            eviction: Eviction::default(),
+            is_left_out: |_| false,
+            is_dispensable: |_| false,
+            exports: SnapshotExports::default(),
+            import: SnapshotImport::new(),
+            applied: LogIndex::ZERO,
+            replayed: LogIndex::ZERO,
+            compacted: LogIndex::ZERO,
+            let_go: LogIndex::ZERO,
+            measure: None,
+            length_conflicts: 0,
+            may_fetch: false,
+            out: Vec::new(),
+            config,
+        })
+    }
+
+    /// Processes an event without ever failing or waiting; the results are among the effects.
+    pub fn step(&mut self, input: Input<P>) {
+        match input {
+            Input::Tick => self.tick(),
+            Input::Measured { measure } => self.measure = measure,
+            Input::Put { op, payload } => self.put(op, payload),
+            Input::PutClosed { op } => self.disseminate(|puts, round| puts.close(op, round)),
+            Input::ProposalClosed { ticket } => self.close_proposal(ticket),
+            Input::Repair { name, length } => self.repair(Named { name, length }),
+            Input::Message { from, message } => self.receive(from, message),
+            Input::Arrived { from, header, payload } => self.arrived(from, header, payload),
+            Input::PushEnded { to, ticket, outcome } => {
+                if let Some(counter) = self.tickets.own(ticket) {
+                    self.disseminate(|puts, round| puts.push_ended(to, counter, outcome, round));
+                }
+            }
+            Input::Served { ticket, outcome } => {
+                self.serves.served(ticket, outcome, &mut self.ledger, &mut self.out);
+            }
+            Input::PeerConnected { peer } => {
+                self.view.connect(peer);
+                self.import.end_rest();
+                self.fetches.connected();
+                self.may_fetch = true;
+                self.disseminate(|puts, round| puts.advance_all(round));
+            }
+            Input::PeerDisconnected { peer } => {
+                self.view.disconnect(peer);
+                self.arrivals.disconnect(peer);
+                self.fetches.disconnected(peer);
+                self.exports.disconnected(peer);
+                self.may_fetch = true;
+                self.disseminate(|puts, round| puts.disconnected(peer, round));
+            }
+            Input::Stored { name, result } => self.ledger.stored(name, result),
+            Input::Statted { name, length } => self.ledger.statted(name, length, &mut self.out),
+            Input::Removed { name, result } => self.ledger.removed(name, result, &mut self.out),
+            Input::StoreListed { entries, next } => self.store_listed(entries, next),
+            Input::RowsChecked { ticket, absent } => {
+                let until = self.now.saturating_add(self.config.sweep_ticks);
+                self.reclamation.rows_checked(ticket, &absent, until, (&mut self.ledger, &mut self.out));
+            }
+            Input::SnapshotOffered { .. }
+            | Input::ExportReady { .. }
+            | Input::ChunkSent { .. }
+            | Input::ChunkArrived { .. }
+            | Input::ChunkImported
+            | Input::ImportSealed { .. }
+            | Input::ImportCleared
+            | Input::SnapshotInstalled { .. }
+            | Input::SnapshotUnneeded { .. } => self.step_snapshot(input),
+            Input::Replayed { position, names } => self.log_gained(position, names),
+            Input::Appended { position, names } => {
+                self.log_gained(position, names);
+                self.importing(|import, round| import.log_grows(round));
+            }
+            Input::Persisted { position } => {
+                for named in self.log.persisted(position) {
+                    self.ledger.log_lost(named.name, LogEnd::Truncated);
+                }
+                self.gate.persisted(position, &mut self.ledger);
+                self.import.log_is_durable(position.index);
+            }
+            Input::Truncated { from } => self.log.truncate(from),
+            Input::AppendDropped { positions } => {
+                let waited_for = self.gate.waiting_for();
+                for name in self.gate.dropped(&positions, &mut self.ledger) {
+                    self.fetches.unwant(name, Purpose::Gate(LogIndex::ZERO));
+                }
+                if waited_for != self.gate.waiting_for() {
+                    self.out.push(Effect::GateMoved);
+                }
+            }
+            Input::Applied { index, created, deleted } => self.entry_applied(index, &created, &deleted),
+            Input::InlineApplied { index, payload } => self.inline_applied(index, payload),
+            Input::Compacted { through } => {
+                self.compacted = self.compacted.max(through);
+                self.compact();
+            }
+            Input::ReplayFinished { applied } => {
+                self.applied = self.applied.max(applied);
+                self.replayed = applied;
+                self.reclamation.replay_finished();
+                self.inlines.replay_finished();
+            }
+            Input::Leader { term, leader } => {
+                self.view.observe_leader(term, leader);
+                self.disseminate(|puts, round| puts.advance_all(round));
+            }
+            Input::Membership { membership } => {
+                self.view.set_membership(membership);
+                self.disseminate(|puts, round| puts.advance_all(round));
+            }
+        }
+        self.draw_consequences();
+    }
+
+    /// Takes the effects requested since the last call, in order.
+    #[must_use = "effects that aren't performed are promises that aren't kept"]
+    pub fn take_effects(&mut self) -> Vec<Effect<P>> {
+        core::mem::take(&mut self.out)
+    }
+
+    /// As [`take_effects`](Self::take_effects), without an allocation for each call.
+    #[must_use = "effects that aren't performed are promises that aren't kept"]
+    pub fn drain_effects(&mut self) -> impl Iterator<Item = Effect<P>> {
+        self.out.drain(..)
+    }
+
+    /// Admits entries to this node's log, and returns the number of admitted entries.
+    ///
+    /// `entries` is a contiguous piece of the leader's log. The exchange admits the longest prefix with all payloads
+    /// durable on this node, and leases the payloads until the entries are reported as `Appended` or `AppendDropped`.
+    /// Missing payloads of the other entries are fetched, lowest index first; `GateMoved` tells when to call again.
+    ///
+    /// Entries held by an earlier call are forgotten unless they are in `entries` again: the caller keeps the held
+    /// messages in order and always passes the first.
+    pub fn reserve_append(&mut self, entries: &[EntryNames]) -> usize {
+        let (admitted, held) = self.gate.reserve(entries, self.config.gate_names_max, &mut self.ledger);
+        self.length_conflicts += held.conflicts;
+        for name in held.unwanted {
+            self.fetches.unwant(name, Purpose::Gate(LogIndex::ZERO));
+        }
+        for (named, index) in held.wanted {
+            self.want(named, Purpose::Gate(index));
+        }
+        self.draw_consequences();
+        admitted
+    }
+
+    /// Decides at the leader whether a proposal with these blocks may enter the log.
+    ///
+    /// `origin` is the node that accepted the put, unless it is this node: the origin is asked first for missing bytes.
+    ///
+    /// After `Enter`, `Wait` and `ProposalReady` the payloads stay leased until `ProposalClosed`.
+    pub fn reserve_proposal(&mut self, ticket: ProposalTicket, names: &[Named], origin: Option<NodeId>) -> Admission {
+        if self.ledger.is_poisoned() {
+            return Admission::Refuse(ProposalRefusal::Poisoned);
+        }
+        let conflicts = |named: &Named| self.ledger.durable_length(named.name).is_some_and(|have| have != named.length);
+        if names.iter().any(conflicts) {
+            self.length_conflicts += 1;
+            return Admission::Refuse(ProposalRefusal::Length);
+        }
+        if self.proposals.waiting_count() >= self.config.proposals_max || self.proposals.is_open(ticket) {
+            return Admission::Refuse(ProposalRefusal::Full);
+        }
+        if self.is_full() && names.iter().any(|named| self.ledger.durable_length(named.name).is_none()) {
+            return Admission::Refuse(ProposalRefusal::StoreFull);
+        }
+        let deadline = self.now.saturating_add(self.config.proposal_ticks_max);
+        let lacking = self.proposals.open(ticket, names, deadline, &mut self.ledger);
+        if lacking.is_empty() {
+            return Admission::Enter;
+        }
+        for named in lacking {
+            self.want(named, Purpose::Proposal(origin));
+        }
+        self.draw_consequences();
+        Admission::Wait
+    }
+
+    /// Protects a block from reclamation while it is read, imported or transferred, until [released](Self::release).
+    ///
+    /// The block may be absent, and a reclamation in progress is not stopped, so check for the block after this call.
+    pub fn lease(&mut self, name: Multihash, holder: Holder) {
+        self.ledger.lease(name, holder);
+    }
+
+    /// Returns a lease.
+    pub fn release(&mut self, name: Multihash, holder: Holder) {
+        self.ledger.release(name, holder);
+    }
+
+    fn log_gained(&mut self, position: Position, names: Vec<Named>) {
+        for named in &names {
+            self.ledger.log_gained(*named);
+        }
+        self.log.append(position, names);
+        self.import.log_reaches(position);
+        self.reclamation.log_reaches(position.term);
+        self.gate.appended(position, &mut self.ledger);
+    }
+
+    /// Releases names of compacted entries in limited steps, because this code runs on the consensus loop's thread.
+    fn compact(&mut self) {
+        let (names, through) = self.log.compact_some(self.compacted);
+        for named in names {
+            self.ledger.log_lost(named.name, LogEnd::Compacted);
+        }
+        self.let_go = self.ledger.compacted(through);
+    }
+
+    fn tick(&mut self) {
+        self.now += 1;
+        if self.let_go < self.compacted {
+            self.compact();
+        }
+        self.may_fetch = true;
+        self.ledger.tick(self.now);
+        self.arrivals.tick(self.now);
+        self.fetches.tick(self.now, &self.config);
+        self.disseminate(|puts, round| puts.tick(round));
+        let full_peers = self.full_peers();
+        self.disseminate(|puts, round| puts.fail_without_room(&full_peers, round));
+        for ticket in self.proposals.overdue(self.now) {
+            self.refuse_proposal(ticket, ProposalRefusal::NotHeld);
+        }
+        for name in self.repairs.overdue(self.now) {
+            self.end_repair(name, RepairEnd::Failed);
+        }
+        if self.now.is_multiple_of(self.config.retry_ticks.max(1)) {
+            self.retry_inline(1);
+        }
+        self.tick_snapshots();
+        let rooms = (&mut self.ledger, &mut self.tickets, &mut self.out);
+        self.reclamation.tick(self.now, &self.config, rooms);
+    }
+
+    /// Retries bodies that failed for lack of space: one body every `retry_ticks`, and two more after each success.
+    fn retry_inline(&mut self, count: usize) {
+        for (place, payload) in self.inlines.take_failed(count) {
+            self.ledger.store(payload, Waiter::Inline(place), Space::Reserve, &mut self.out);
+        }
+    }
+
+    fn put(&mut self, op: PutId, payload: P) {
+        let length = payload.length();
+        if self.dissemination.staged(&self.ledger).1 + u64::from(length) > self.config.staged_bytes_max {
+            self.ledger.evict(u64::from(length));
+        }
+        let refusal = if self.ledger.is_poisoned() {
+            Some(PutFailure::Poisoned)
+        } else if self.dissemination.is_open(op) || !self.has_room_for_put(length) {
+            Some(PutFailure::Full)
+        } else {
+            None
+        };
+        if let Some(reason) = refusal {
+            self.out.push(Effect::PutFailed { op, reason });
+            return;
+        }
+        self.disseminate(|puts, round| puts.put(op, &payload, round));
+    }
+
+    fn receive(&mut self, from: NodeId, message: Message) {
+        match message {
+            // The block is here already, perhaps because the bytes have overtaken their announcement.
+            Message::PushBegun(push) if self.ledger.needs_no_write(push.name) => {}
+            Message::PushBegun(push) => {
+                let deadline = self.now.saturating_add(self.config.fetch_ticks_max);
+                self.arrivals.announce(push, from, deadline, self.config.announced_max);
+            }
+            Message::Receipt(notice) if notice.ticket.counter == NOTICE_COUNTER => {
+                self.room_watch.noticed(from, self.now);
+            }
+            Message::Receipt(receipt) => {
+                if let Some(counter) = self.tickets.own(receipt.ticket) {
+                    let answer = (receipt.name, receipt.verdict);
+                    self.disseminate(|puts, round| puts.receipt(from, counter, answer, round));
+                }
+            }
+            // The peer lost patience with a push that is still on its way.
+            Message::Fetch(fetch) if self.dissemination.is_sending(fetch.name, from) => {}
+            Message::Fetch(fetch) => {
+                let rooms = (&mut self.ledger, &mut self.tickets, &mut self.out);
+                self.serves.asked(from, fetch, &self.config, rooms);
+            }
+            Message::Missing(missing) => {
+                if let Some(counter) = self.tickets.own(missing.ticket) {
+                    self.fetches.missing(from, counter, missing.name, missing.reason, self.now);
+                    self.may_fetch = true;
+                }
+            }
+            Message::SnapshotWanted(_)
+            | Message::ExportOpened(_)
+            | Message::ChunkWanted(_)
+            | Message::ExportGone(_)
+            | Message::ExportClosed(_)
+            | Message::ExportNeeded(_) => self.receive_snapshot(from, message),
+        }
+    }
+
+    fn arrived(&mut self, from: NodeId, header: BulkHeader, payload: P) {
+        let named = payload.named();
+        self.arrivals.end(named.name, from);
+        self.fetches.unpark(named.name);
+        self.may_fetch = true;
+        let expected = self.fetches.expected_length(named.name);
+        let space = self.fetches.space(named.name);
+        if expected.is_some_and(|expected| expected != named.length) {
+            self.length_conflicts += 1;
+        }
+        match header {
+            BulkHeader::Push { ticket, .. } => {
+                if expected.is_some() || self.makes_room(named) {
+                    self.fetches.arrived(from, named.name, self.now, &self.config);
+                    self.ledger.store(payload, Waiter::Receipt { to: from, ticket }, space, &mut self.out);
+                } else {
+                    self.send_receipt(from, ticket, named, Verdict::Refused(RefusalReason::Full));
+                }
+            }
+            // An unexpected answer is dropped: a late answer, or an unrequested block.
+            BulkHeader::Fetched { .. } if expected.is_some() => {
+                self.fetches.arrived(from, named.name, self.now, &self.config);
+                self.ledger.store(payload, Waiter::Fetch, space, &mut self.out);
+            }
+            // Rows of a snapshot are not payloads: the shell reports them as `ChunkArrived`.
+            BulkHeader::Fetched { .. } | BulkHeader::Chunk { .. } => {}
+        }
+    }
+
+    /// Whether a pushed block may be staged; if not, starts to evict the oldest staged blocks.
+    fn makes_room(&mut self, named: Named) -> bool {
+        if self.ledger.is_trusted(named.name) {
+            return true;
+        }
+        let length = u64::from(named.length);
+        // Puts of this node have a separate budget. Otherwise nodes full of their own puts would refuse each other's
+        // pushes and wait forever.
+        let (blocks, bytes) = self.dissemination.staged(&self.ledger);
+        let blocks = blocks.saturating_sub(self.dissemination.puts());
+        let bytes = bytes.saturating_sub(self.dissemination.bytes());
+        if blocks >= self.config.staged_blocks_max || bytes + length > self.config.staged_bytes_max {
+            self.ledger.evict(length);
+            return false;
+        }
+        let arriving = self.ledger.storing_bytes().saturating_sub(self.dissemination.storing_bytes());
+        arriving == 0 || arriving + length <= self.config.arriving_bytes_max
+    }
+
+    fn want(&mut self, named: Named, purpose: Purpose) {
+        self.may_fetch = true;
+        self.fetches.want(named, purpose);
+        self.ledger.stat(named.name, &mut self.out);
+    }
+
+    fn close_proposal(&mut self, ticket: ProposalTicket) {
+        for name in self.proposals.close(ticket, &mut self.ledger) {
+            self.fetches.unwant(name, Purpose::Proposal(None));
+        }
+    }
+
+    fn refuse_proposal(&mut self, ticket: ProposalTicket, reason: ProposalRefusal) {
+        if self.proposals.is_open(ticket) {
+            self.close_proposal(ticket);
+            self.out.push(Effect::ProposalRefused { ticket, reason });
+        }
+    }
+
+    /// Processes all consequences of an event: finished waits, names with a changed state, fetches that may start.
+    fn draw_consequences(&mut self) {
+        loop {
+            if let Some(completed) = self.ledger.next_completed() {
+                self.completed(completed);
+            } else if let Some(name) = self.ledger.next_changed() {
+                self.changed(name);
+            } else {
+                break;
+            }
+        }
+        if self.ledger.is_poisoned() {
+            self.disseminate(|puts, round| puts.poisoned(round));
+            for ticket in self.proposals.all_waiting() {
+                self.refuse_proposal(ticket, ProposalRefusal::Poisoned);
+            }
+            return;
+        }
+        if !core::mem::take(&mut self.may_fetch) {
+            return;
+        }
+        let mut round = fetch::Round {
+            now: self.now,
+            config: &self.config,
+            view: &self.view,
+            ledger: &self.ledger,
+            arrivals: &self.arrivals,
+            tickets: &mut self.tickets,
+            out: &mut self.out,
+        };
+        self.fetches.pump(&mut round);
+        for name in self.fetches.take_nobody_has() {
+            self.importing(|import, round| import.nobody_has(name, round));
+        }
+    }
+
+    fn completed(&mut self, Completed { named, waiter, result }: Completed) {
+        match waiter {
+            Waiter::Put => self.disseminate(|puts, round| puts.stored(named.name, result, round)),
+            Waiter::Receipt { to, ticket } => {
+                let verdict = match result {
+                    Ok(()) => Verdict::Durable,
+                    Err(StoreFailure::Full) => Verdict::Refused(RefusalReason::Full),
+                    Err(StoreFailure::Poisoned) => Verdict::Refused(RefusalReason::Poisoned),
+                };
+                self.send_receipt(to, ticket, named, verdict);
+            }
+            Waiter::Inline(place) => match result {
+                Ok(()) => {
+                    self.inlines.durable(place);
+                    self.out.push(Effect::InlineStored { index: place.index, name: named.name });
+                    self.retry_inline(2);
+                }
+                Err(_) => self.inlines.failed(place),
+            },
+            Waiter::Probe => self.room_watch.end_probe(&result),
+            Waiter::Fetch => {}
+        }
+    }
+
+    /// An operation on the block has ended: every component waiting for the block checks again.
+    fn changed(&mut self, name: Multihash) {
+        self.may_fetch = true;
+        let retry_at = self.now.saturating_add(self.config.retry_ticks);
+        self.exports.measured(name, &self.ledger);
+        self.fetches.unpark(name);
+        self.fetches.written(name, self.ledger.presence(name), retry_at);
+        if let Some(length) = self.ledger.durable_length(name) {
+            self.durable(Named { name, length });
+        } else if self.fetches.is_wanted(name) {
+            self.ledger.stat(name, &mut self.out);
+        }
+        self.disseminate(|puts, round| puts.write_waiting(name, round));
+    }
+
+    fn durable(&mut self, named: Named) {
+        if self.gate.lacks(named.name) {
+            match self.gate.durable(named) {
+                GateMove::FirstComplete => self.out.push(Effect::GateMoved),
+                GateMove::Closer => {}
+                GateMove::Unmoved => self.length_conflicts += 1,
+            }
+            self.fetches.unwant(named.name, Purpose::Gate(LogIndex::ZERO));
+        }
+        // Every waiting proposal wanted the payload, including proposals still waiting for other payloads.
+        for _ in 0..self.proposals.waiting_for(named.name) {
+            self.fetches.unwant(named.name, Purpose::Proposal(None));
+        }
+        for settled in self.proposals.durable(named) {
+            match settled {
+                Settled::Ready(ticket) => self.out.push(Effect::ProposalReady { ticket }),
+                Settled::Refused(ticket, reason) => self.refuse_proposal(ticket, reason),
+            }
+        }
+        self.end_repair(named.name, RepairEnd::Durable);
+        self.importing(|import, round| import.durable(named.name, round));
+    }
+
+    fn send_receipt(&mut self, to: NodeId, ticket: RemoteTicket, named: Named, verdict: Verdict) {
+        if verdict != Verdict::Durable {
+            self.arrivals.refuse(ticket, to, self.config.announced_max);
+        }
+        let receipt = Receipt { ticket, name: named.name, length: named.length, verdict };
+        self.out.push(Effect::Send { to, message: Message::Receipt(receipt) });
+    }
+
+    fn disseminate(&mut self, act: impl FnOnce(&mut Dissemination<P>, &mut dissemination::Round<'_, P>)) {
+        let mut round = dissemination::Round {
+            now: self.now,
+            config: &self.config,
+            view: &self.view,
+            ledger: &mut self.ledger,
+            tickets: &mut self.tickets,
+            out: &mut self.out,
+        };
+        act(&mut self.dissemination, &mut round);
+    }
+}
+
+/// How a repair ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum RepairEnd {
+    Durable,
+    Failed,
+}

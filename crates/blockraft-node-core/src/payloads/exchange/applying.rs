@@ -1,0 +1,34 @@
+//! The results of applied entries.
+
+use blockraft_blocks::Multihash;
+use blockraft_types::LogIndex;
+
+use crate::payloads::effect::Space;
+use crate::payloads::exchange::Exchange;
+use crate::payloads::kept_log::Cost;
+use crate::payloads::ledger::LogEnd;
+use crate::payloads::ledger::record::Waiter;
+use crate::payloads::payload::Payload;
+
+impl<P: Payload> Exchange<P> {
+    pub(super) fn entry_applied(&mut self, index: LogIndex, created: &[Multihash], deleted: &[Multihash]) {
+        self.applied = self.applied.max(index);
+        self.exports.charge(index, Cost::of_commands(created.len() + deleted.len()));
+        for name in created {
+            self.ledger.created(*name);
+        }
+        for named in self.log.applied(index, created) {
+            self.ledger.log_lost(named.name, LogEnd::Applied);
+        }
+        for name in deleted {
+            self.ledger.deleted(*name, index);
+            self.exports.deleted(*name, index, &mut self.ledger, &mut self.out);
+        }
+    }
+
+    pub(super) fn inline_applied(&mut self, index: LogIndex, payload: P) {
+        self.exports.charge(index, Cost { bytes: payload.length().into(), deleted_blocks: 0 });
+        let place = self.inlines.add(index, payload.clone());
+        self.ledger.store(payload, Waiter::Inline(place), Space::Common, &mut self.out);
+    }
+}

@@ -1,0 +1,64 @@
+//! The calls of an owner whose cluster keeps blocks in a bucket.
+
+use blockraft_blocks::Multihash;
+use blockraft_types::LogIndex;
+
+use crate::payloads::effect::Space;
+use crate::payloads::exchange::Exchange;
+use crate::payloads::ledger::Presence;
+use crate::payloads::ledger::record::Waiter;
+use crate::payloads::payload::Payload;
+use crate::payloads::ticket::CheckTicket;
+
+impl<P: Payload> Exchange<P> {
+    /// Lets snapshots do without the payload of each row whose [bond](crate::payloads::ManifestRow::bond) passes `is_left_out`. A
+    /// full store even drops the payload if the bond passes `is_dispensable`.
+    pub fn leave_out_payloads(&mut self, is_left_out: fn(&[u8]) -> bool, is_dispensable: fn(&[u8]) -> bool) {
+        (self.is_left_out, self.is_dispensable) = (is_left_out, is_dispensable);
+    }
+
+    /// Begins an eviction of these blocks, and ends any earlier one. Look at the catalog only after this call, and
+    /// pass the result to [`evict`](Self::evict).
+    pub fn begin_eviction(&mut self, names: &[Multihash]) -> CheckTicket {
+        let ticket = CheckTicket(self.tickets.draw());
+        self.eviction.open(ticket, names, &mut self.ledger);
+        ticket
+    }
+
+    /// Deletes copies of `packed` blocks, each given with the last entry that needs the copy. Returns the blocks whose
+    /// deletion has begun.
+    ///
+    /// A copy stays if the log still has that entry, if the block is in use or was used since the eviction began, or if
+    /// too many deletions are under way.
+    pub fn evict(&mut self, ticket: CheckTicket, packed: &[(Multihash, LogIndex)]) -> Vec<Multihash> {
+        let room = self.config.reclaims_max.saturating_sub(self.reclamation.checking() + self.ledger.reclaiming());
+        self.eviction.close(ticket, packed, room, (&mut self.ledger, &mut self.out))
+    }
+
+    /// Whether the store is at work on any of the blocks.
+    #[must_use]
+    pub fn is_busy_with(&self, names: &[Multihash]) -> bool {
+        names.iter().any(|name| self.ledger.presence(*name) == Presence::Busy)
+    }
+
+    /// The blocks whose repair is under way.
+    #[must_use]
+    pub fn under_repair(&self) -> Vec<Multihash> {
+        self.repairs.names()
+    }
+
+    /// Asks for a compaction of the log through an applied entry. Returns the last entry that has left the log.
+    pub fn want_compaction(&mut self, through: LogIndex) -> LogIndex {
+        self.eviction.want(through.min(self.applied));
+        self.ledger.compacted_through()
+    }
+
+    /// As [`Input::Repair`](crate::payloads::Input::Repair), with a good copy at hand.
+    pub fn repair_with(&mut self, payload: P) {
+        self.repair(payload.named());
+        if self.repairs.is_open(payload.name()) {
+            self.ledger.store(payload, Waiter::Fetch, Space::Common, &mut self.out);
+        }
+        self.draw_consequences();
+    }
+}

@@ -1,0 +1,79 @@
+//! A lack of room, in this node's store and in the stores of its peers.
+
+use blockraft_blocks::Multihash;
+use blockraft_types::NodeId;
+
+use crate::payloads::effect::{Effect, Space};
+use crate::payloads::exchange::Exchange;
+use crate::payloads::ledger::record::Waiter;
+use crate::payloads::payload::{Named, Payload};
+
+impl<P: Payload> Exchange<P> {
+    /// Follows up a write that failed for lack of space; to be called after each tick.
+    ///
+    /// Every `full_ticks`, the exchange tells its peers that the store is full, and tries to store a probe as long as
+    /// the refused block, up to 2 MiB. A stored probe ends the shortage, and is reclaimed at once. `hash` makes a
+    /// payload of the probe's bytes.
+    ///
+    /// During such a shortage, the import of a snapshot first deletes the blocks that the snapshot doesn't name.
+    pub fn watch_room(&mut self, hash: impl FnOnce(Vec<u8>) -> Option<P>) {
+        let Some(refused) = self.ledger.refused() else { return self.room_watch.end_shortage() };
+        let Some(notice) = self.room_watch.next_notice(self.now, &self.tickets) else { return };
+        self.out.extend(self.view.targets().iter().map(|&to| Effect::Send { to, message: notice.clone() }));
+        if !self.is_full()
+            && let Some(probe) = self.room_watch.begin_probe(refused, &mut self.tickets, hash)
+        {
+            self.ledger.store(probe, Waiter::Probe, Space::Common, &mut self.out);
+            self.draw_consequences();
+        }
+    }
+
+    /// Counts the store as full, without a failed write, until [a probe](Self::watch_room) of `length` bytes is stored.
+    #[doc(hidden)]
+    pub fn assume_full(&mut self, length: u32) {
+        self.ledger.assume_full(length);
+    }
+
+    /// Whether a write failed for lack of space, and no probe has found room since.
+    ///
+    /// Without calls of [`watch_room`](Self::watch_room), the same as [`is_full`](Self::is_full).
+    #[must_use]
+    pub const fn lacks_room(&self) -> bool {
+        self.is_full() || self.room_watch.has_shortage()
+    }
+
+    /// The peers that report a full store.
+    #[must_use]
+    pub fn full_peers(&self) -> Vec<NodeId> {
+        self.room_watch.full_peers(self.now)
+    }
+
+    /// The bytes of the snapshot being imported, once a lack of room has stopped the import although the store had
+    /// dropped the other blocks.
+    #[must_use]
+    pub const fn unfit_snapshot_bytes(&self) -> Option<u64> {
+        self.import.unfit_bytes()
+    }
+
+    /// The ticks after which a follower that waits for the payloads of a committed entry should get a snapshot: as
+    /// long as a put may take.
+    #[must_use]
+    pub const fn held_ticks_max(&self) -> u64 {
+        self.config.put_ticks_max
+    }
+
+    /// Passes a page of the store to the import that makes room, or to the sweep.
+    pub(super) fn store_listed(&mut self, entries: Vec<Named>, next: Option<Multihash>) {
+        if self.reclamation.end_loan() {
+            return self.importing(|import, round| import.listed(entries, next, round));
+        }
+        let until = self.now.saturating_add(self.config.sweep_ticks);
+        self.reclamation.listed(entries, next, until, (&mut self.ledger, &mut self.tickets, &mut self.out));
+    }
+
+    /// Whether a quorum remains without this node and without the peers that report a full store.
+    #[must_use]
+    pub fn peers_have_room(&self) -> bool {
+        self.view.is_quorum(|node| node != self.view.me() && !self.room_watch.is_full(node, self.now))
+    }
+}

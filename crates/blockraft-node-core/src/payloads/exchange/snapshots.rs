@@ -1,0 +1,123 @@
+//! Events and messages about snapshots.
+
+use blockraft_types::{LostTail, NodeId, Position};
+
+use crate::payloads::exchange::Exchange;
+use crate::payloads::input::Input;
+use crate::payloads::ledger::LogEnd;
+use crate::payloads::message::Message;
+use crate::payloads::payload::Payload;
+use crate::payloads::snapshot_import::{Round, SnapshotImport};
+use crate::payloads::ticket::ExportTicket;
+
+impl<P: Payload> Exchange<P> {
+    /// Holds the sweep for orphans until an entry or a snapshot makes the loss good; to be called before the replay.
+    ///
+    /// A full store still drops the blocks that a snapshot doesn't name.
+    pub const fn await_lost_tail(&mut self, lost: LostTail) {
+        self.reclamation.log_lost(lost);
+    }
+
+    pub(super) fn step_snapshot(&mut self, input: Input<P>) {
+        match input {
+            Input::SnapshotOffered { from, least } => {
+                self.importing(|import, round| import.offered(from, least, round));
+            }
+            Input::ExportReady { export, manifest } => {
+                self.exports.opened(export, manifest, &self.tickets, &mut self.out);
+            }
+            Input::ChunkSent { export } => self.exports.chunk_sent(export, self.now),
+            Input::ChunkArrived { from: _, export, chunk } => {
+                self.importing(|import, round| import.arrived(export, chunk, round));
+            }
+            Input::ChunkImported => self.importing(SnapshotImport::imported),
+            Input::ImportSealed { outcome } => self.importing(|import, round| import.sealed(outcome, round)),
+            Input::ImportCleared => self.reclamation.sweep_again(self.now),
+            Input::SnapshotInstalled { position } => {
+                self.installed(position);
+                self.importing(|import, round| import.installed(position, round));
+            }
+            Input::SnapshotUnneeded { position } => {
+                self.importing(|import, round| import.unneeded(position, round));
+            }
+            _ => {}
+        }
+    }
+
+    pub(super) fn receive_snapshot(&mut self, from: NodeId, message: Message) {
+        match message {
+            // The peer may have asked before the removal. After a forced recovery beside a living majority, the peer still
+            // belongs to the majority, whose log differs from here on.
+            Message::SnapshotWanted(_) if self.view.is_removed(from) => {}
+            Message::SnapshotWanted(wanted) => {
+                let moment = (self.now, self.applied, &self.config);
+                self.exports.wanted(from, wanted, moment, (&mut self.tickets, &mut self.out));
+            }
+            Message::ExportOpened(opened) => self.importing(|import, round| import.opened(from, opened, round)),
+            Message::ChunkWanted(wanted) => {
+                let rooms = (&self.tickets, &mut self.out);
+                self.exports.chunk_wanted(from, wanted, (self.now, &self.config), rooms);
+            }
+            Message::ExportGone(export) => self.importing(|import, round| import.gone(export, round)),
+            Message::ExportClosed(export) => {
+                if let Some(counter) = self.tickets.own(export) {
+                    self.exports.closed(from, ExportTicket(counter), &mut self.out);
+                }
+            }
+            Message::ExportNeeded(needed) => {
+                let rooms = (&self.tickets, &mut self.out);
+                self.exports.needed(from, needed, (self.now, self.applied), rooms);
+            }
+            _ => {}
+        }
+    }
+
+    pub(super) fn tick_snapshots(&mut self) {
+        if self.ledger.is_short()
+            && let Some((delete, _)) = self.ledger.held_back()
+            && delete <= self.inlines.floor()
+        {
+            self.exports.close_keeping(delete, &mut self.out);
+        }
+        self.exports.close_interrupted_keeping(self.eviction.wanted(), &mut self.out);
+        // Count only applied entries: others stay in the log anyway, and may be waiting for the very member receiving
+        // the snapshot.
+        let written = |pinned| self.log.bytes_between(pinned, self.applied);
+        self.exports.tick((self.now, self.applied, &self.config), written, &mut self.out);
+        self.importing(SnapshotImport::tick);
+    }
+
+    /// Replaces the state: any row may have changed, and log entries up to the snapshot no longer protect names.
+    /// Entries after the snapshot in the old log have earlier terms than the entries to come, so they count as
+    /// truncated.
+    fn installed(&mut self, position: Position) {
+        self.applied = self.applied.max(position.index);
+        for named in self.log.compact(position.index) {
+            self.ledger.log_lost(named.name, LogEnd::Compacted);
+        }
+        while self.ledger.compacted(position.index) < position.index {}
+        self.ledger.forget_rows();
+        self.reclamation.log_reaches(position.term);
+        // An abandoned earlier import may have left blocks not named by the installed snapshot.
+        self.reclamation.sweep_again(self.now);
+    }
+
+    pub(super) fn importing(&mut self, act: impl FnOnce(&mut SnapshotImport, &mut Round<'_, P>)) {
+        self.may_fetch = true;
+        let mut round = Round {
+            now: self.now,
+            config: &self.config,
+            view: &self.view,
+            applied: self.applied,
+            lacks_room: self.room_watch.has_shortage(),
+            is_left_out: self.is_left_out,
+            is_dispensable: self.is_dispensable,
+            reclamation: &mut self.reclamation,
+            ledger: &mut self.ledger,
+            fetches: &mut self.fetches,
+            tickets: &mut self.tickets,
+            out: &mut self.out,
+        };
+        act(&mut self.import, &mut round);
+    }
+}

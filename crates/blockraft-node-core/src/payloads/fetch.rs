@@ -1,0 +1,544 @@
+//! Fetches of payloads that are missing on this node.
+//!
+//! The order and the limits depend on the purpose. Entries at the gate come first, lowest index first, with a separate
+//! credit. Proposals and repairs share a second credit. Snapshots come last, with a third credit and a limited rate,
+//! and spread their fetches over all peers.
+//!
+//! For each payload, one peer is asked at a time: first the likely holder, then the leader, then the others. After a
+//! time-out or a refusal the next peer is asked; after the last peer, the round starts again after a pause. So a fetch
+//! succeeds as soon as a connected peer has the block and answers. A peer still delivering other payloads of a
+//! snapshot, however slowly, is not overdue: a second request would only transfer the payload twice.
+//!
+//! Once the store has no room for a fetched payload (for the gate: not even in the reserve), that credit allows single
+//! fetches with pauses, until one of them is written.
+
+use core::ops::ControlFlow;
+use std::collections::{BTreeMap, BTreeSet};
+
+use blockraft_blocks::Multihash;
+use blockraft_types::{LogIndex, NodeId};
+
+use crate::payloads::arrivals::Arrivals;
+use crate::payloads::config::Config;
+use crate::payloads::effect::{Effect, Space};
+use crate::payloads::fetch_window::{FetchWindow, FetchWindows, SNAPSHOT_LEAST, snapshot_bytes_max};
+use crate::payloads::ledger::{Ledger, Presence};
+use crate::payloads::message::{Fetch, Message, MissingReason};
+use crate::payloads::payload::{Named, Payload};
+use crate::payloads::tickets::Tickets;
+use crate::payloads::view::View;
+
+/// Why a payload is wanted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    /// An entry at this index waits at the gate.
+    Gate(LogIndex),
+    /// A proposal waits; the node, if known, probably has the bytes.
+    Proposal(Option<NodeId>),
+    Repair,
+    /// A snapshot names the block.
+    Snapshot,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Fetches {
+    wants: BTreeMap<Multihash, Want>,
+    /// Idle wants that aren't parked.
+    queues: Queues,
+    /// Idle wants that wait for a push, for the store or for the end of a pause.
+    parked: BTreeSet<Multihash>,
+    /// Whether the next `pump` checks all parked wants: after a tick or a change of connections.
+    reviews_parked: bool,
+    in_flight: BTreeMap<u64, Multihash>,
+    gate: Credit,
+    other: Credit,
+    snapshot: Credit,
+    windows: FetchWindows,
+    /// Bytes that may still be requested for a snapshot; overdrawn by at most one block.
+    snapshot_tokens: i64,
+    /// The tick of the last payload received from each peer.
+    heard: BTreeMap<NodeId, u64>,
+    /// Blocks of a snapshot missing at every reachable peer, including the leader.
+    nobody: Vec<Multihash>,
+    arrivals: u64,
+    /// How often a want was examined for a fetch.
+    #[cfg(test)]
+    pub(crate) looks: u64,
+}
+
+/// The wants of each pool, in the order of service.
+#[derive(Debug, Default)]
+struct Queues {
+    gate: Queue,
+    other: Queue,
+    snapshot: Queue,
+}
+
+type Queue = BTreeSet<(Rank, Multihash)>;
+
+/// Entries at the gate by index, then proposals and repairs by arrival, then snapshots.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Rank {
+    Gate(LogIndex),
+    Other(u64),
+    Snapshot(u64),
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Credit {
+    pub(crate) count: usize,
+    pub(crate) bytes: u64,
+    /// While fetches are single: the earliest tick of the next fetch.
+    paused_until: Option<u64>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Pool {
+    Gate,
+    Other,
+    Snapshot,
+}
+
+#[derive(Debug)]
+struct Want {
+    length: u32,
+    gate: Option<LogIndex>,
+    proposals: usize,
+    repair: bool,
+    snapshot: bool,
+    arrival: u64,
+    origin: Option<NodeId>,
+    /// The peers asked in this round.
+    asked: BTreeSet<NodeId>,
+    /// The peers without a good copy, according to their answers in this round.
+    absent: BTreeSet<NodeId>,
+    retry_at: u64,
+    /// A write failed for lack of space, and the store still accepts writes.
+    found_no_room: bool,
+    stage: Stage,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Stage {
+    Idle,
+    Asked {
+        counter: u64,
+        to: NodeId,
+        since: u64,
+        pool: Pool,
+    },
+    /// The payload has arrived and is being written; the credit is still in use.
+    Storing {
+        pool: Pool,
+    },
+}
+
+impl Fetches {
+    /// Adds a purpose for the payload.
+    pub(crate) fn want(&mut self, named: Named, purpose: Purpose) {
+        self.arrivals += 1;
+        let arrival = self.arrivals;
+        let want = self.wants.entry(named.name).or_insert_with(|| Want::new(named.length, arrival));
+        let before = want.rank();
+        match purpose {
+            // The gate repeats its wants after every admitted entry.
+            Purpose::Gate(index) if want.gate == Some(index) => return,
+            Purpose::Gate(index) => want.gate = Some(want.gate.map_or(index, |gate| gate.min(index))),
+            Purpose::Proposal(origin) => {
+                want.proposals += 1;
+                want.origin = origin.or(want.origin);
+            }
+            Purpose::Repair => want.repair = true,
+            Purpose::Snapshot => want.snapshot = true,
+        }
+        if want.stage == Stage::Idle {
+            self.parked.remove(&named.name);
+            self.queues.remove(before, named.name);
+            self.queues.insert(want.rank(), named.name);
+        }
+    }
+
+    /// Removes a purpose. Without a remaining purpose the fetch is forgotten, and a late answer is ignored.
+    pub(crate) fn unwant(&mut self, name: Multihash, purpose: Purpose) {
+        let Some(want) = self.wants.get_mut(&name) else { return };
+        let before = want.rank();
+        match purpose {
+            Purpose::Gate(_) => want.gate = None,
+            Purpose::Proposal(_) => want.proposals = want.proposals.saturating_sub(1),
+            Purpose::Repair => want.repair = false,
+            Purpose::Snapshot => want.snapshot = false,
+        }
+        let after = want.rank();
+        let is_over = want.gate.is_none() && want.proposals == 0 && !want.repair && !want.snapshot;
+        if self.queues.remove(before, name) {
+            self.queues.insert(after, name);
+        }
+        if is_over {
+            self.forget(name);
+        }
+    }
+
+    pub(crate) fn is_wanted(&self, name: Multihash) -> bool {
+        self.wants.contains_key(&name)
+    }
+
+    /// The required length of the payload, if wanted.
+    pub(crate) fn expected_length(&self, name: Multihash) -> Option<u32> {
+        self.wants.get(&name).map(|want| want.length)
+    }
+
+    /// The space available to a received payload. Payloads for the gate may use the reserved space after a failed
+    /// write.
+    pub(crate) fn space(&self, name: Multihash) -> Space {
+        let is_stuck = |want: &Want| want.gate.is_some() && want.found_no_room;
+        if self.wants.get(&name).is_some_and(is_stuck) { Space::Reserve } else { Space::Common }
+    }
+
+    /// Records a wanted payload, received by fetch or by push and now being written.
+    pub(crate) fn arrived(&mut self, from: NodeId, name: Multihash, now: u64, config: &Config) {
+        self.heard.insert(from, now);
+        let Some(want) = self.wants.get_mut(&name) else { return };
+        match want.stage {
+            Stage::Asked { counter, pool, since, .. } => {
+                self.in_flight.remove(&counter);
+                want.stage = Stage::Storing { pool };
+                let in_flight = self.credit(pool).count;
+                self.window(pool).answered(in_flight, (since, now), config);
+            }
+            Stage::Idle | Stage::Storing { .. } => {}
+        }
+    }
+
+    /// Handles the end of a store operation on the block. After a write the credit is returned; a failed write is
+    /// retried after a pause.
+    pub(crate) fn written(&mut self, name: Multihash, presence: Presence, retry_at: u64) {
+        let Some(want) = self.wants.get_mut(&name) else { return };
+        let Stage::Storing { pool } = want.stage else { return };
+        if presence == Presence::Durable {
+            self.credit(pool).paused_until = None;
+        } else {
+            let may_try_reserve = pool == Pool::Gate && !want.found_no_room;
+            want.retry_at = retry_at;
+            want.found_no_room = true;
+            // The want goes to the end of its queue, since other blocks may fit. At the gate, the index decides instead.
+            self.arrivals += 1;
+            want.arrival = self.arrivals;
+            if !may_try_reserve {
+                self.credit(pool).paused_until = Some(retry_at);
+            }
+        }
+        self.give_up(name);
+    }
+
+    /// Handles a peer's refusal to deliver the payload.
+    pub(crate) fn missing(&mut self, from: NodeId, counter: u64, name: Multihash, reason: MissingReason, now: u64) {
+        if let Some(want) = self.wants.get_mut(&name)
+            && let Stage::Asked { counter: current, to, pool, .. } = want.stage
+            && current == counter
+            && to == from
+        {
+            match reason {
+                MissingReason::Absent | MissingReason::Damaged => drop(want.absent.insert(from)),
+                MissingReason::Busy => self.window(pool).overrun(now),
+            }
+            self.give_up(name);
+        }
+    }
+
+    /// Takes the snapshot blocks that no reachable peer has, reported once per round.
+    pub(crate) fn take_nobody_has(&mut self) -> Vec<Multihash> {
+        core::mem::take(&mut self.nobody)
+    }
+
+    /// Gives up all fetches from `peer`.
+    pub(crate) fn disconnected(&mut self, peer: NodeId) {
+        self.heard.remove(&peer);
+        self.reviews_parked = true;
+        self.give_up_if(|to, _, _| to == peer);
+    }
+
+    /// Ends all pauses: the new peer may have a missing block.
+    pub(crate) fn connected(&mut self) {
+        self.reviews_parked = true;
+        for want in self.wants.values_mut() {
+            want.retry_at = 0;
+        }
+    }
+
+    /// Gives up fetches from peers that took too long.
+    pub(crate) fn tick(&mut self, now: u64, config: &Config) {
+        self.reviews_parked = true;
+        let rate = i64::try_from(config.snapshot_tick_bytes_max).unwrap_or(i64::MAX);
+        self.snapshot_tokens = self.snapshot_tokens.saturating_add(rate).min(rate.saturating_mul(SNAPSHOT_BURST_TICKS));
+        let (patience, heard) = (config.fetch_ticks_max, core::mem::take(&mut self.heard));
+        let overdue = self.give_up_if(|to, since, pool| {
+            let moved_at = heard.get(&to).filter(|_| pool == Pool::Snapshot).copied().unwrap_or(since);
+            let latest = since.saturating_add(patience.saturating_mul(QUEUED_PATIENCE));
+            since.max(moved_at.min(latest)).saturating_add(patience) <= now
+        });
+        overdue.into_iter().for_each(|pool| self.window(pool).overrun(now));
+        self.heard = heard;
+    }
+
+    /// Starts all possible fetches.
+    pub(crate) fn pump<P: Payload>(&mut self, round: &mut Round<'_, P>) {
+        if core::mem::take(&mut self.reviews_parked) {
+            let may_start = |name: &Multihash| self.wants.get(name).is_some_and(|want| !want.must_wait(*name, round));
+            for name in self.parked.iter().copied().filter(may_start).collect::<Vec<_>>() {
+                self.unpark(name);
+            }
+        }
+        for pool in [Pool::Gate, Pool::Other, Pool::Snapshot] {
+            while let Some(&(rank, name)) = self.queues.of(pool).first()
+                && self.start_or_park(pool, name, round).is_continue()
+            {
+                self.queues.remove(rank, name);
+            }
+        }
+    }
+
+    /// Starts the fetch of a queued want, or parks the want. Returns `Break` if the pool's credit or rate is used up.
+    fn start_or_park<P: Payload>(&mut self, pool: Pool, name: Multihash, round: &mut Round<'_, P>) -> ControlFlow<()> {
+        #[cfg(test)]
+        {
+            self.looks += 1;
+        }
+        let window = self.window(pool).fetches_max();
+        let Some(want) = self.wants.get_mut(&name) else { return ControlFlow::Continue(()) };
+        if want.must_wait(name, round) {
+            self.parked.insert(name);
+            return ControlFlow::Continue(());
+        }
+        let (credit, (count_max, bytes_max)) = match pool {
+            Pool::Gate => (&mut self.gate, (round.config.gate_fetches_max, round.config.gate_fetch_bytes_max)),
+            Pool::Other => (&mut self.other, (round.config.other_fetches_max, round.config.other_fetch_bytes_max)),
+            Pool::Snapshot => {
+                (&mut self.snapshot, (round.config.snapshot_fetches_max, round.config.snapshot_fetch_bytes_max))
+            }
+        };
+        let is_wide = pool == Pool::Snapshot && SNAPSHOT_LEAST <= credit.count;
+        let bytes_max = if is_wide { bytes_max.min(snapshot_bytes_max(want.length)) } else { bytes_max };
+        let is_too_fast = pool == Pool::Snapshot && self.snapshot_tokens <= 0;
+        if is_too_fast || !credit.has_room(want.length, round.now, (count_max.min(window), bytes_max)) {
+            return ControlFlow::Break(());
+        }
+        let Some(to) = want.next_peer(round.view) else {
+            if want.snapshot && want.is_absent_everywhere(round.view) {
+                self.nobody.push(name);
+            }
+            want.asked.clear();
+            want.absent.clear();
+            want.retry_at = round.now.saturating_add(round.config.retry_ticks.max(1));
+            self.parked.insert(name);
+            return ControlFlow::Continue(());
+        };
+        credit.take(want.length);
+        if pool == Pool::Snapshot {
+            self.snapshot_tokens -= i64::from(want.length);
+        }
+        let counter = round.tickets.draw();
+        want.asked.insert(to);
+        want.stage = Stage::Asked { counter, to, since: round.now, pool };
+        self.in_flight.insert(counter, name);
+        let fetch = Fetch { ticket: round.tickets.remote(counter), name, length: want.length };
+        round.out.push(Effect::Send { to, message: Message::Fetch(fetch) });
+        ControlFlow::Continue(())
+    }
+
+    /// Returns a parked want to its queue, after an event that may have ended the wait.
+    pub(crate) fn unpark(&mut self, name: Multihash) {
+        if self.parked.remove(&name)
+            && let Some(want) = self.wants.get(&name)
+        {
+            self.queues.insert(want.rank(), name);
+        }
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.wants.len()
+    }
+
+    pub(crate) const fn gate_credit(&self) -> Credit {
+        self.gate
+    }
+
+    pub(crate) const fn snapshot_credit(&self) -> Credit {
+        self.snapshot
+    }
+
+    pub(crate) const fn other_credit(&self) -> Credit {
+        self.other
+    }
+
+    /// Returns the pool of each fetch that was given up.
+    fn give_up_if(&mut self, overdue: impl Fn(NodeId, u64, Pool) -> bool) -> Vec<Pool> {
+        let (names, pools): (Vec<Multihash>, Vec<Pool>) = self
+            .in_flight
+            .values()
+            .filter_map(|name| match self.wants.get(name)?.stage {
+                Stage::Asked { to, since, pool, .. } => overdue(to, since, pool).then_some((*name, pool)),
+                Stage::Idle | Stage::Storing { .. } => None,
+            })
+            .unzip();
+        for name in names {
+            self.give_up(name);
+        }
+        pools
+    }
+
+    /// Returns the want to the queue, and the credit to its pool.
+    fn give_up(&mut self, name: Multihash) {
+        let Some(want) = self.wants.get_mut(&name) else { return };
+        let pool = match want.stage {
+            Stage::Idle => return,
+            Stage::Asked { counter, pool, .. } => {
+                self.in_flight.remove(&counter);
+                pool
+            }
+            Stage::Storing { pool } => pool,
+        };
+        want.stage = Stage::Idle;
+        self.queues.insert(want.rank(), name);
+        let length = want.length;
+        self.credit(pool).give_back(length);
+    }
+
+    fn forget(&mut self, name: Multihash) {
+        self.give_up(name);
+        if let Some(want) = self.wants.remove(&name) {
+            self.parked.remove(&name);
+            self.queues.remove(want.rank(), name);
+        }
+    }
+
+    const fn window(&mut self, pool: Pool) -> &mut FetchWindow {
+        match pool {
+            Pool::Gate => &mut self.windows.gate,
+            Pool::Other => &mut self.windows.other,
+            Pool::Snapshot => &mut self.windows.snapshot,
+        }
+    }
+
+    const fn credit(&mut self, pool: Pool) -> &mut Credit {
+        match pool {
+            Pool::Gate => &mut self.gate,
+            Pool::Other => &mut self.other,
+            Pool::Snapshot => &mut self.snapshot,
+        }
+    }
+}
+
+/// The context of [`Fetches::pump`].
+#[derive(Debug)]
+pub(crate) struct Round<'a, P> {
+    pub(crate) now: u64,
+    pub(crate) config: &'a Config,
+    pub(crate) view: &'a View,
+    pub(crate) ledger: &'a Ledger<P>,
+    pub(crate) arrivals: &'a Arrivals,
+    pub(crate) tickets: &'a mut Tickets,
+    pub(crate) out: &'a mut Vec<Effect<P>>,
+}
+
+impl Queues {
+    const fn of(&mut self, pool: Pool) -> &mut Queue {
+        match pool {
+            Pool::Gate => &mut self.gate,
+            Pool::Other => &mut self.other,
+            Pool::Snapshot => &mut self.snapshot,
+        }
+    }
+
+    fn insert(&mut self, rank: Rank, name: Multihash) {
+        self.of(rank.pool()).insert((rank, name));
+    }
+
+    fn remove(&mut self, rank: Rank, name: Multihash) -> bool {
+        self.of(rank.pool()).remove(&(rank, name))
+    }
+}
+
+impl Rank {
+    const fn pool(self) -> Pool {
+        match self {
+            Self::Gate(_) => Pool::Gate,
+            Self::Other(_) => Pool::Other,
+            Self::Snapshot(_) => Pool::Snapshot,
+        }
+    }
+}
+
+impl Want {
+    /// Whether a fetch would be too early: during a pause, before the store has reported the absence, or while a
+    /// push is on its way.
+    fn must_wait<P: Payload>(&self, name: Multihash, round: &Round<'_, P>) -> bool {
+        round.now < self.retry_at || round.ledger.presence(name) != Presence::Absent || round.arrivals.is_arriving(name)
+    }
+
+    const fn new(length: u32, arrival: u64) -> Self {
+        Self {
+            length,
+            gate: None,
+            proposals: 0,
+            repair: false,
+            snapshot: false,
+            arrival,
+            origin: None,
+            asked: BTreeSet::new(),
+            absent: BTreeSet::new(),
+            retry_at: 0,
+            found_no_room: false,
+            stage: Stage::Idle,
+        }
+    }
+
+    const fn rank(&self) -> Rank {
+        match self.gate {
+            Some(index) => Rank::Gate(index),
+            None if self.proposals == 0 && !self.repair => Rank::Snapshot(self.arrival),
+            None => Rank::Other(self.arrival),
+        }
+    }
+
+    fn next_peer(&self, view: &View) -> Option<NodeId> {
+        if let Rank::Snapshot(arrival) = self.rank() {
+            // Rotate through the peers, so that no peer serves the whole state.
+            let peers = view.connected();
+            let first = usize::try_from(arrival).unwrap_or(0).checked_rem(peers.len())?;
+            return peers.iter().cycle().skip(first).take(peers.len()).copied().find(|peer| !self.asked.contains(peer));
+        }
+        let first = [self.origin, view.leader()].into_iter().flatten().filter(|peer| view.is_connected(*peer));
+        first.chain(view.connected().iter().copied()).find(|peer| !self.asked.contains(peer))
+    }
+
+    /// Whether all connected peers, including the leader, lack a good copy.
+    fn is_absent_everywhere(&self, view: &View) -> bool {
+        let leader = view.leader().is_some_and(|leader| self.absent.contains(&leader));
+        leader && view.connected().iter().all(|peer| self.absent.contains(peer))
+    }
+}
+
+impl Credit {
+    const fn has_room(&self, length: u32, now: u64, (count_max, bytes_max): (usize, u64)) -> bool {
+        match self.paused_until {
+            Some(until) => self.count == 0 && until <= now,
+            None => self.count == 0 || (self.count < count_max && self.bytes + length as u64 <= bytes_max),
+        }
+    }
+
+    const fn take(&mut self, length: u32) {
+        self.count += 1;
+        self.bytes += length as u64;
+    }
+
+    const fn give_back(&mut self, length: u32) {
+        self.count -= 1;
+        self.bytes -= length as u64;
+    }
+}
+
+/// The most snapshot bytes to request at once after a pause, in multiples of `snapshot_tick_bytes_max`.
+const SNAPSHOT_BURST_TICKS: i64 = 10;
+
+/// The longest wait for a snapshot payload behind other payloads of the same peer, in multiples of `fetch_ticks_max`.
+const QUEUED_PATIENCE: u64 = 8;

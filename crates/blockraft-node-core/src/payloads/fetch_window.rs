@@ -1,0 +1,71 @@
+//! The number of fetches in flight, adapted to the line and to the peers.
+//!
+//! Small blocks need thousands of fetches in flight to share frames, reads and syncs. On a narrow line so many fetches
+//! would time out and be answered twice.
+
+use crate::payloads::config::Config;
+
+/// The window of each pool of fetches.
+#[derive(Debug)]
+pub(crate) struct FetchWindows {
+    pub(crate) gate: FetchWindow,
+    pub(crate) other: FetchWindow,
+    pub(crate) snapshot: FetchWindow,
+}
+
+impl Default for FetchWindows {
+    fn default() -> Self {
+        Self { gate: FetchWindow::new(16), other: FetchWindow::new(16), snapshot: FetchWindow::new(SNAPSHOT_LEAST) }
+    }
+}
+
+/// Doubles with each round of prompt answers, and shrinks after late answers and refusals.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct FetchWindow {
+    /// The first and the narrowest width.
+    least: usize,
+    /// Fetches allowed beyond `least`.
+    extra: usize,
+    /// The tick of the last refusal or time-out.
+    overrun_at: Option<u64>,
+}
+
+impl FetchWindow {
+    const fn new(least: usize) -> Self {
+        Self { least, extra: 0, overrun_at: None }
+    }
+
+    pub(crate) const fn fetches_max(&self) -> usize {
+        self.least + self.extra
+    }
+
+    /// Records the answer to one of `in_flight` fetches.
+    pub(crate) fn answered(&mut self, in_flight: usize, (asked_at, now): (u64, u64), config: &Config) {
+        let (waited, patience) = (now.saturating_sub(asked_at), config.fetch_ticks_max);
+        let is_calm = self.overrun_at.is_none_or(|at| at.saturating_add(patience) <= now);
+        // Answers in a mostly empty window prove nothing about a wider one.
+        let is_used = self.fetches_max() < 2 * in_flight;
+        if patience / 2 < waited {
+            self.extra = self.extra.saturating_sub(1);
+        } else if waited <= patience / 4 && is_calm && is_used {
+            self.extra += 1;
+        }
+    }
+
+    /// Records a fetch that timed out, or found its peer busy.
+    pub(crate) const fn overrun(&mut self, now: u64) {
+        self.extra /= 2;
+        self.overrun_at = Some(now);
+    }
+}
+
+/// The bytes in flight up to which the widened window of a snapshot asks for a block of `length`.
+///
+/// Long blocks need no wide window, and bytes in flight are sent again after a crash.
+pub(crate) fn snapshot_bytes_max(length: u32) -> u64 {
+    if length < LONG_BYTES_MIN { u64::MAX } else { SNAPSHOT_LEAST as u64 * u64::from(length) }
+}
+
+pub(crate) const SNAPSHOT_LEAST: usize = 32;
+
+const LONG_BYTES_MIN: u32 = 16 << 10;

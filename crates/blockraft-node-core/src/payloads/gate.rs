@@ -1,0 +1,166 @@
+//! Admission of entries to this node's log, and the entries waiting for payloads.
+//!
+//! An entry is admitted only when all its payloads are durable on this node and leased. The leases last until the log
+//! covers the entry or the entry is dropped. Waiting entries lease their payloads too, so that a stored payload can't
+//! be evicted while the entry waits for the next payload. Therefore a staging budget of a few blocks is enough.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use blockraft_blocks::Multihash;
+use blockraft_types::{LogIndex, Position};
+
+use crate::payloads::ledger::Ledger;
+use crate::payloads::ledger::record::Holder;
+use crate::payloads::payload::{EntryNames, Named, Payload};
+
+#[derive(Debug, Default)]
+pub(crate) struct Gate {
+    /// The names of admitted entries not known to be in the log. Entries of two leaders may share an index: the older
+    /// entry leaves the log only after the newer entry was admitted.
+    admitted: BTreeMap<Position, Vec<Multihash>>,
+    /// The payloads missing for waiting entries, with the first entry that needs each payload.
+    lacking: BTreeMap<Multihash, (LogIndex, u32)>,
+    /// How many payloads in `lacking` the first waiting entry needs.
+    first_lacks: usize,
+    /// The names leased for waiting entries.
+    leased: BTreeSet<Multihash>,
+    waiting_for: Option<Position>,
+}
+
+/// The changes after a new look at the waiting entries.
+#[derive(Debug, Default)]
+pub(crate) struct Held {
+    /// Payloads wanted from now on, with the index of the waiting entry; lowest index first.
+    pub(crate) wanted: Vec<(Named, LogIndex)>,
+    /// Payloads not wanted any more.
+    pub(crate) unwanted: Vec<Multihash>,
+    /// Payloads with a durable copy of a different length than claimed by an entry.
+    pub(crate) conflicts: u64,
+}
+
+impl Gate {
+    /// Admits the prefix of `entries` with durable payloads, and holds the rest, up to `names_max` names.
+    pub(crate) fn reserve<P: Payload>(
+        &mut self,
+        entries: &[EntryNames],
+        names_max: usize,
+        ledger: &mut Ledger<P>,
+    ) -> (usize, Held) {
+        let mut held = Held::default();
+        let durable = |named: &Named, ledger: &Ledger<P>| ledger.durable_length(named.name) == Some(named.length);
+        let prefix = entries.iter().take_while(|entry| entry.names.iter().all(|named| durable(named, ledger))).count();
+        let (admitted, rest) = entries.split_at(prefix);
+        for entry in admitted {
+            self.admit(entry, ledger);
+        }
+
+        let mut lacking = BTreeMap::new();
+        let mut leased = BTreeSet::new();
+        for entry in rest {
+            if !leased.is_empty() && leased.len() + entry.names.len() > names_max {
+                break;
+            }
+            for named in &entry.names {
+                if leased.insert(named.name) && !self.leased.contains(&named.name) {
+                    ledger.lease(named.name, Holder::Gate);
+                }
+                if !durable(named, ledger) {
+                    held.conflicts += u64::from(ledger.durable_length(named.name).is_some());
+                    lacking.entry(named.name).or_insert((entry.position.index, named.length));
+                }
+            }
+        }
+        for name in self.leased.difference(&leased) {
+            ledger.release(*name, Holder::Gate);
+        }
+        held.unwanted.extend(self.lacking.keys().filter(|name| !lacking.contains_key(name)));
+        for (name, (index, length)) in &lacking {
+            held.wanted.push((Named { name: *name, length: *length }, *index));
+        }
+        held.wanted.sort_unstable_by_key(|(named, index)| (*index, named.name));
+        self.leased = leased;
+        self.lacking = lacking;
+        self.waiting_for = rest.first().map(|entry| entry.position);
+        self.first_lacks = self.lacking.values().filter(|(index, _)| Some(*index) == self.waiting_for()).count();
+        (prefix, held)
+    }
+
+    /// Records a durable payload, and tells whether the first waiting entry may be complete now.
+    pub(crate) fn durable(&mut self, named: Named) -> GateMove {
+        match self.lacking.get(&named.name).copied() {
+            Some((index, length)) if length == named.length => {
+                self.lacking.remove(&named.name);
+                self.first_lacks -= usize::from(Some(index) == self.waiting_for());
+                if self.first_lacks == 0 { GateMove::FirstComplete } else { GateMove::Closer }
+            }
+            Some(_) | None => GateMove::Unmoved,
+        }
+    }
+
+    pub(crate) fn lacks(&self, name: Multihash) -> bool {
+        self.lacking.contains_key(&name)
+    }
+
+    /// Releases the leases of an appended entry: the log protects its payloads from now on.
+    pub(crate) fn appended<P: Payload>(&mut self, position: Position, ledger: &mut Ledger<P>) {
+        release_all(&self.admitted.remove(&position).unwrap_or_default(), ledger);
+    }
+
+    /// Releases admitted entries up to `position`: every such entry is in the durable log or was dropped.
+    pub(crate) fn persisted<P: Payload>(&mut self, position: Position, ledger: &mut Ledger<P>) {
+        let covers = |admitted: Position| admitted.index <= position.index && admitted.term <= position.term;
+        self.release_admitted(covers, ledger);
+    }
+
+    /// Releases dropped entries, waiting or admitted. Returns the names not wanted any more.
+    pub(crate) fn dropped<P: Payload>(&mut self, positions: &[Position], ledger: &mut Ledger<P>) -> Vec<Multihash> {
+        let positions: BTreeSet<Position> = positions.iter().copied().collect();
+        let is_dropped = |position: Position| positions.contains(&position);
+        self.release_admitted(is_dropped, ledger);
+        if !self.waiting_for.is_some_and(is_dropped) {
+            return Vec::new();
+        }
+        (self.waiting_for, self.first_lacks) = (None, 0);
+        for name in core::mem::take(&mut self.leased) {
+            ledger.release(name, Holder::Gate);
+        }
+        core::mem::take(&mut self.lacking).into_keys().collect()
+    }
+
+    pub(crate) fn waiting_for(&self) -> Option<LogIndex> {
+        self.waiting_for.map(|position| position.index)
+    }
+
+    fn admit<P: Payload>(&mut self, entry: &EntryNames, ledger: &mut Ledger<P>) {
+        let names: Vec<Multihash> = entry.names.iter().map(|named| named.name).collect();
+        for name in &names {
+            ledger.lease(*name, Holder::Gate);
+        }
+        if let Some(before) = self.admitted.insert(entry.position, names) {
+            release_all(&before, ledger);
+        }
+    }
+
+    fn release_admitted<P: Payload>(&mut self, is_over: impl Fn(Position) -> bool, ledger: &mut Ledger<P>) {
+        for (_, names) in self.admitted.extract_if(.., |position, _| is_over(*position)) {
+            release_all(&names, ledger);
+        }
+    }
+}
+
+/// The effect of a durable payload on the gate.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum GateMove {
+    /// No entry was waiting for the payload.
+    Unmoved,
+    /// One missing payload fewer.
+    Closer,
+    /// The first waiting entry has all payloads.
+    FirstComplete,
+}
+
+fn release_all<P: Payload>(names: &[Multihash], ledger: &mut Ledger<P>) {
+    for name in names {
+        ledger.release(*name, Holder::Gate);
+    }
+}

@@ -1,0 +1,112 @@
+//! The bulk lane to a peer, as seen by the sender: the bytes in the lane, and the puts waiting for room.
+//!
+//! A peer with a slow disk refuses a push only after the bytes have crossed the network, or answers too late. Such wasted
+//! bytes narrow the lane, and durable bytes or a time without waste widen it again. A lane without any width takes single
+//! pushes, with pauses.
+
+use std::collections::VecDeque;
+
+use blockraft_blocks::Multihash;
+use blockraft_types::NodeId;
+
+use crate::payloads::config::Config;
+use crate::payloads::status::LaneStatus;
+
+#[derive(Debug, Default)]
+pub(crate) struct Lane {
+    bytes: u64,
+    pushes: usize,
+    /// Blocks that may need this peer for their quorum, in the order of their puts.
+    pub(crate) waiting: VecDeque<Multihash>,
+    skipped_bytes: u64,
+    backoff: Backoff,
+}
+
+/// The consequences of wasted pushes.
+#[derive(Debug, Default)]
+struct Backoff {
+    /// How much narrower than `lane_bytes_max` the lane is.
+    narrowed_bytes: u64,
+    /// Whether a push was wasted since the last durable push.
+    is_doubtful: bool,
+    /// The number of pauses since the last durable push.
+    pauses: u32,
+    /// The tick at which the last pause ends.
+    paused_until: u64,
+    /// The tick at which the back-off ends, unless another push is wasted.
+    until: u64,
+}
+
+impl Lane {
+    /// Whether a push of `length` bytes may start. Outside of a pause, an empty lane accepts a payload of any size.
+    pub(crate) const fn has_room(&self, length: u32, now: u64, config: &Config) -> bool {
+        let width = config.lane_bytes_max - self.backoff.narrowed_bytes;
+        self.backoff.paused_until <= now && (self.pushes == 0 || self.bytes + length as u64 <= width)
+    }
+
+    /// Whether the peer wasted its last push a short time ago, and so may waste the next.
+    pub(crate) const fn is_doubtful(&self) -> bool {
+        self.backoff.is_doubtful
+    }
+
+    /// Records a push that the peer refused, or didn't answer in time.
+    pub(crate) fn wasted(&mut self, length: u32, now: u64, config: &Config) {
+        let backoff = &mut self.backoff;
+        backoff.is_doubtful = true;
+        backoff.narrowed_bytes = backoff.narrowed_bytes.saturating_add(length.into()).min(config.lane_bytes_max);
+        if backoff.narrowed_bytes == config.lane_bytes_max {
+            let pause = config.retry_ticks.max(1).saturating_mul(1 << backoff.pauses.min(DOUBLINGS_MAX));
+            backoff.pauses = backoff.pauses.saturating_add(1);
+            backoff.paused_until = now.saturating_add(pause);
+        }
+        // Long enough for the next push to be found overdue.
+        backoff.until = now.max(backoff.paused_until).saturating_add(config.push_ticks_max.saturating_mul(2));
+    }
+
+    /// Records a push that is durable at the peer.
+    pub(crate) fn kept(&mut self, length: u32) {
+        let narrowed_bytes = self.backoff.narrowed_bytes.saturating_sub(length.div_ceil(KEPT_PER_WASTED).into());
+        self.backoff = Backoff { narrowed_bytes, until: self.backoff.until, ..Backoff::default() };
+    }
+
+    /// Gives the lane its whole width.
+    pub(crate) fn widen(&mut self) {
+        self.backoff = Backoff::default();
+    }
+
+    pub(crate) fn tick(&mut self, now: u64) {
+        if self.backoff.until <= now {
+            self.widen();
+        }
+    }
+
+    pub(crate) const fn take(&mut self, length: u32) {
+        self.bytes += length as u64;
+        self.pushes += 1;
+    }
+
+    pub(crate) const fn give_back(&mut self, length: u32) {
+        self.bytes = self.bytes.saturating_sub(length as u64);
+        self.pushes = self.pushes.saturating_sub(1);
+    }
+
+    pub(crate) const fn skip(&mut self, length: u32) {
+        self.skipped_bytes += length as u64;
+    }
+
+    pub(crate) fn status(&self, peer: NodeId) -> LaneStatus {
+        LaneStatus {
+            peer,
+            bytes: self.bytes,
+            pushes: self.pushes,
+            waiting: self.waiting.len(),
+            skipped_bytes: self.skipped_bytes,
+        }
+    }
+}
+
+/// How many durable bytes make up for one wasted byte.
+const KEPT_PER_WASTED: u32 = 4;
+
+/// How often the pause doubles, from `retry_ticks` on.
+const DOUBLINGS_MAX: u32 = 3;

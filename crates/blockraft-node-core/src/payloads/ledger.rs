@@ -1,0 +1,545 @@
+//! The state of each block in use on this node, shared by reservations, puts and reclamation.
+//!
+//! A block counts as held only when durable, as reported by the store's completion. Per name, at most one store
+//! operation is in progress: a put of a block being written joins the write, and a put of a block being reclaimed
+//! waits, then writes the block again. Durable, visible and unused names are forgotten, because the store knows them.
+
+mod outcomes;
+mod reclaiming;
+pub(crate) mod record;
+mod schedule;
+mod staging;
+mod superseded;
+mod watch;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use blockraft_blocks::Multihash;
+use blockraft_types::{BootNonce, LogIndex};
+
+use crate::payloads::config::Config;
+use crate::payloads::cursor_map::CursorMap;
+use crate::payloads::effect::{Effect, Space, StoreIntent};
+use crate::payloads::input::StoreFailure;
+use crate::payloads::ledger::record::{Grace, Holder, Record, Row, State, Waiter, count};
+use crate::payloads::ledger::schedule::{Due, Schedule};
+use crate::payloads::ledger::staging::{Charge, Location, Staging};
+use crate::payloads::payload::{Named, Payload};
+use crate::payloads::room::Room;
+use crate::payloads::status::LeaseCounts;
+
+/// Whether a block is available on this node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Presence {
+    /// The store must be asked.
+    Unknown,
+    /// An operation is in progress; its end is reported.
+    Busy,
+    Durable,
+    Absent,
+}
+
+/// A finished wait.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Completed {
+    pub(crate) named: Named,
+    pub(crate) waiter: Waiter,
+    pub(crate) result: Result<(), StoreFailure>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Ledger<P> {
+    records: CursorMap<Record<P>>,
+    /// Blocks to be reclaimed unless they have a row.
+    due: Schedule,
+    /// Blocks that got a later tick than the present one, and enter `due` before its next use. Most blocks get their
+    /// entry sooner, and so never enter.
+    due_later: Vec<Multihash>,
+    /// Deleted blocks, by their delete entry, until the log is compacted past the entry.
+    held: BTreeMap<LogIndex, BTreeSet<Multihash>>,
+    held_blocks: usize,
+    watched: BTreeSet<Multihash>,
+    compacted: LogIndex,
+    completed: VecDeque<Completed>,
+    changed: VecDeque<Multihash>,
+    leases: LeaseCounts,
+    staging: Staging,
+    /// Bytes of payloads being written or waiting for another operation on their block.
+    storing_bytes: u64,
+    /// The number of payload writes in progress.
+    writes: usize,
+    /// The tick of the last completed write, or of the first write after an idle time.
+    write_moved_at: u64,
+    reclaiming: usize,
+    reclaimed: u64,
+    poisoned: bool,
+    room: Room,
+    stall_ticks: u64,
+    now: u64,
+    grace_ticks: u64,
+    evict_ticks_min: u64,
+}
+
+impl<P: Payload> Ledger<P> {
+    pub(crate) fn new(config: &Config, boot: BootNonce) -> Self {
+        Self {
+            records: CursorMap::new(boot),
+            due: Schedule::default(),
+            due_later: Vec::new(),
+            held: BTreeMap::new(),
+            held_blocks: 0,
+            watched: BTreeSet::new(),
+            compacted: LogIndex::ZERO,
+            completed: VecDeque::new(),
+            changed: VecDeque::new(),
+            leases: LeaseCounts::default(),
+            staging: Staging::new(config),
+            storing_bytes: 0,
+            writes: 0,
+            write_moved_at: 0,
+            reclaiming: 0,
+            reclaimed: 0,
+            poisoned: false,
+            room: Room::new(config.full_ticks),
+            stall_ticks: config.stall_ticks,
+            now: 0,
+            grace_ticks: config.grace_ticks,
+            evict_ticks_min: config.evict_ticks_min,
+        }
+    }
+
+    pub(crate) fn tick(&mut self, now: u64) {
+        self.now = now;
+        self.complete_due();
+        self.records.shrink();
+    }
+
+    fn complete_due(&mut self) {
+        for name in core::mem::take(&mut self.due_later) {
+            if let Some(due) = self.records.get(&name).and_then(|record| record.due) {
+                self.due.insert(due, name);
+            }
+        }
+    }
+
+    pub(crate) fn presence(&self, name: Multihash) -> Presence {
+        match self.records.get(&name).map(|record| record.state) {
+            None | Some(State::Unknown) => Presence::Unknown,
+            Some(State::Statting | State::Storing(..) | State::Reclaiming) => Presence::Busy,
+            Some(State::Durable) => Presence::Durable,
+            Some(State::Absent | State::Damaged) => Presence::Absent,
+        }
+    }
+
+    /// Whether the durable copy is so recent that another payload of the block needn't go to the store.
+    pub(crate) fn is_trusted(&self, name: Multihash) -> bool {
+        self.records.get(&name).is_some_and(|record| record.state == State::Durable && self.now < record.trusted_until)
+    }
+
+    /// Whether another payload of the block would start no write: the copy is trusted, or is being written.
+    pub(crate) fn needs_no_write(&self, name: Multihash) -> bool {
+        self.is_trusted(name)
+            || self.records.get(&name).is_some_and(|record| matches!(record.state, State::Storing(..)))
+    }
+
+    /// The length of the durable copy.
+    pub(crate) fn durable_length(&self, name: Multihash) -> Option<u32> {
+        self.records.get(&name).filter(|_| self.presence(name) == Presence::Durable).map(|record| record.length)
+    }
+
+    /// Leases the block, so that a reclamation can't start. The block may be absent.
+    pub(crate) fn lease(&mut self, name: Multihash, holder: Holder) {
+        let record = self.records.get_or_insert(name, Record::new);
+        *count(&mut record.leases, holder) += 1;
+        *count(&mut self.leases, holder) += 1;
+        self.settle(name);
+    }
+
+    pub(crate) fn release(&mut self, name: Multihash, holder: Holder) {
+        if let Some(record) = self.records.get_mut(&name)
+            && *count(&mut record.leases, holder) > 0
+        {
+            *count(&mut record.leases, holder) -= 1;
+            *count(&mut self.leases, holder) -= 1;
+            self.settle(name);
+        }
+    }
+
+    /// Makes the payload durable, and reports the result to the waiter.
+    pub(crate) fn store(&mut self, payload: P, waiter: Waiter, space: Space, out: &mut Vec<Effect<P>>) {
+        let named = payload.named();
+        if self.poisoned {
+            self.completed.push_back(Completed { named, waiter, result: Err(StoreFailure::Poisoned) });
+            return;
+        }
+        let now = self.now;
+        let record = self.records.get_or_insert(named.name, Record::new);
+        // A repeated request starts a new grace period: another node may rely on a new receipt.
+        if record.row != Row::Visible {
+            record.staged_since = Some(now);
+        }
+        record.grace = Grace::Granted;
+        record.check = None;
+        match record.state {
+            State::Durable if now < record.trusted_until => {
+                self.completed.push_back(Completed { named, waiter, result: Ok(()) });
+            }
+            // An older copy may have rotted. The store keeps the copy only if intact.
+            State::Durable | State::Unknown | State::Absent | State::Damaged => {
+                let intent = record.intent();
+                record.state = State::Storing(intent, space);
+                record.trusted_until = now.saturating_add(self.grace_ticks);
+                record.length = named.length;
+                record.waiters.push(waiter);
+                self.storing_bytes += u64::from(named.length);
+                self.write_begins();
+                out.push(Effect::Store { payload, intent, space });
+            }
+            State::Storing(..) => record.waiters.push(waiter),
+            State::Statting | State::Reclaiming => {
+                record.waiters.push(waiter);
+                if record.again.replace(Box::new((payload, StoreIntent::Keep))).is_none() {
+                    self.storing_bytes += u64::from(named.length);
+                }
+            }
+        }
+        self.settle(named.name);
+    }
+
+    /// Asks the store for the block, unless the state is known or an operation is in progress.
+    pub(crate) fn stat(&mut self, name: Multihash, out: &mut Vec<Effect<P>>) {
+        let record = self.records.get_or_insert(name, Record::new);
+        if record.state == State::Unknown {
+            record.state = State::Statting;
+            out.push(Effect::Stat { name });
+        }
+        self.settle(name);
+    }
+
+    /// Records a missing or damaged copy found by a read.
+    pub(crate) fn damaged(&mut self, name: Multihash, length: u32) {
+        let record = self.records.get_or_insert(name, Record::new);
+        // A copy known to be bad needs no question to the store; the answer to a question in progress will be ignored.
+        let is_statting = record.state == State::Statting && record.again.is_none();
+        if is_statting || matches!(record.state, State::Unknown | State::Durable | State::Absent) {
+            record.state = State::Damaged;
+            record.length = length;
+            if record.row != Row::Absent {
+                record.row = Row::Visible;
+            }
+        }
+        self.settle(name);
+    }
+
+    pub(crate) fn stored(&mut self, name: Multihash, result: Result<(), StoreFailure>) {
+        let Some(record) = self.records.get_mut(&name) else { return };
+        let State::Storing(intent, space) = record.state else { return };
+        self.storing_bytes = self.storing_bytes.saturating_sub(u64::from(record.length));
+        self.writes = self.writes.saturating_sub(1);
+        self.write_moved_at = self.now;
+        record.state = match (result, intent) {
+            (Ok(()), _) => State::Durable,
+            (Err(_), StoreIntent::Keep) => State::Unknown,
+            // The store may still report the bad copy as present.
+            (Err(_), StoreIntent::Replace) => State::Damaged,
+        };
+        record.is_suspected = result.is_err();
+        let named = Named { name, length: record.length };
+        let is_probe = matches!(record.waiters[..], [Waiter::Probe]);
+        for waiter in core::mem::take(&mut record.waiters) {
+            self.completed.push_back(Completed { named, waiter, result });
+        }
+        if is_probe {
+            self.note_probe(named, result);
+        } else {
+            self.note_write(named.length, space, result);
+        }
+        self.changed.push_back(name);
+        self.settle(name);
+    }
+
+    pub(crate) fn statted(&mut self, name: Multihash, length: Option<u32>, out: &mut Vec<Effect<P>>) {
+        let Some(record) = self.records.get_mut(&name).filter(|record| record.state == State::Statting) else {
+            return;
+        };
+        if let Some(length) = length {
+            record.state = State::Durable;
+            record.length = length;
+            record.trusted_until = 0;
+        } else {
+            record.state = State::Absent;
+        }
+        self.store_again(name, out);
+        self.changed.push_back(name);
+        self.settle(name);
+    }
+
+    pub(crate) fn removed(&mut self, name: Multihash, result: Result<(), StoreFailure>, out: &mut Vec<Effect<P>>) {
+        let Some(record) = self.records.get_mut(&name).filter(|record| record.state == State::Reclaiming) else {
+            return;
+        };
+        self.reclaiming -= 1;
+        if result.is_ok() {
+            record.state = State::Absent;
+            self.reclaimed += 1;
+        } else {
+            // The block may or may not exist: retry after another grace period.
+            record.state = State::Unknown;
+            record.row = Row::Absent;
+            record.staged_since = Some(self.now);
+        }
+        self.note_failure(0, result);
+        self.store_again(name, out);
+        self.changed.push_back(name);
+        self.settle(name);
+    }
+
+    pub(crate) fn log_gained(&mut self, named: Named) {
+        let record = self.records.get_or_insert(named.name, Record::new);
+        if record.state == State::Unknown {
+            record.length = named.length;
+            record.is_suspected = true;
+        }
+        record.log_entries += 1;
+        self.settle(named.name);
+    }
+
+    /// Removes an entry's protection from the block. Payloads never applied get a grace period.
+    pub(crate) fn log_lost(&mut self, name: Multihash, end: LogEnd) {
+        if let Some(record) = self.records.get_mut(&name) {
+            record.log_entries = record.log_entries.saturating_sub(1);
+            if end == LogEnd::Truncated && record.row != Row::Visible {
+                record.staged_since.get_or_insert(self.now);
+            }
+            self.settle(name);
+        }
+    }
+
+    /// Records that the block has a row.
+    pub(crate) fn created(&mut self, name: Multihash) {
+        if let Some(record) = self.records.get_mut(&name) {
+            record.row = Row::Visible;
+            record.staged_since = None;
+            self.settle(name);
+        }
+    }
+
+    /// Records a delete by the entry at `index`: the bytes stay until the log is compacted past the entry.
+    pub(crate) fn deleted(&mut self, name: Multihash, index: LogIndex) {
+        let record = self.records.get_or_insert(name, Record::new);
+        record.row = Row::Absent;
+        record.trusted_until = 0;
+        record.held_until = record.held_until.max(index);
+        self.held_blocks += usize::from(self.held.entry(index).or_default().insert(name));
+        self.settle(name);
+    }
+
+    /// Releases deleted blocks up to the compacted index, in limited steps. Returns the index reached.
+    pub(crate) fn compacted(&mut self, through: LogIndex) -> LogIndex {
+        let mut settled = 0;
+        while let Some(first) = self.held.first_entry().filter(|first| *first.key() <= through) {
+            if SETTLED_AT_ONCE <= settled {
+                return self.compacted;
+            }
+            let (index, names) = first.remove_entry();
+            self.compacted = self.compacted.max(index);
+            settled += names.len();
+            self.held_blocks -= names.len();
+            names.into_iter().for_each(|name| self.settle(name));
+        }
+        self.compacted = self.compacted.max(through);
+        through
+    }
+
+    /// Forgets all rows after a snapshot has replaced the state: every row must be checked again.
+    pub(crate) fn forget_rows(&mut self) {
+        self.watched.clear();
+        let names: Vec<Multihash> = self.records.keys().copied().collect();
+        for name in names {
+            if let Some(record) = self.records.get_mut(&name) {
+                record.row = Row::Unknown;
+                record.check = None;
+                // An unprotected block is treated as staged now.
+                record.staged_since.get_or_insert(self.now);
+            }
+            self.settle(name);
+        }
+    }
+
+    /// The first delete entry not yet compacted, and the number of deleted blocks waiting for compaction.
+    pub(crate) fn held_back(&self) -> Option<(LogIndex, usize)> {
+        self.held.first_key_value().map(|(index, _)| (*index, self.held_blocks))
+    }
+
+    /// Records a listed block without a row: an orphan of an earlier process, unless the ledger already tracks the
+    /// block. The listing may be outdated, so the block may be gone.
+    pub(crate) fn found_orphan(&mut self, named: Named) {
+        if !self.listed(named.name) {
+            let mut record = Record::new();
+            record.is_suspected = true;
+            record.grace = Grace::Orphan;
+            record.length = named.length;
+            record.staged_since = Some(self.now);
+            self.records.get_or_insert(named.name, || record);
+            self.settle(named.name);
+        }
+    }
+
+    /// Records a listed block, and tells whether the ledger already tracks the block and will consider its reclamation.
+    pub(crate) fn listed(&mut self, name: Multihash) -> bool {
+        let Some(record) = self.records.get_mut(&name) else { return false };
+        record.is_suspected |= record.state == State::Unknown;
+        true
+    }
+
+    pub(crate) fn next_completed(&mut self) -> Option<Completed> {
+        self.completed.pop_front()
+    }
+
+    /// The next name with a finished operation.
+    pub(crate) fn next_changed(&mut self) -> Option<Multihash> {
+        self.changed.pop_front()
+    }
+
+    pub(crate) const fn is_poisoned(&self) -> bool {
+        self.poisoned
+    }
+
+    pub(crate) const fn is_short(&self) -> bool {
+        self.room.is_short()
+    }
+
+    pub(crate) const fn refused(&self) -> Option<u32> {
+        self.room.refused()
+    }
+
+    pub(crate) const fn is_full(&self) -> bool {
+        self.room.is_full(self.now)
+    }
+
+    pub(crate) const fn is_stalled(&self) -> bool {
+        self.writes > 0 && self.write_moved_at.saturating_add(self.stall_ticks) <= self.now
+    }
+
+    pub(crate) const fn staged(&self) -> (usize, u64) {
+        (self.staging.blocks, self.staging.bytes)
+    }
+
+    pub(crate) const fn staged_and_surplus_blocks(&self) -> usize {
+        self.staging.blocks + self.staging.surplus_blocks
+    }
+
+    pub(crate) const fn storing_bytes(&self) -> u64 {
+        self.storing_bytes
+    }
+
+    pub(crate) const fn reclaiming(&self) -> usize {
+        self.reclaiming
+    }
+
+    pub(crate) const fn reclaimed(&self) -> u64 {
+        self.reclaimed
+    }
+
+    pub(crate) const fn leases(&self) -> LeaseCounts {
+        self.leases
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.records.len()
+    }
+
+    const fn write_begins(&mut self) {
+        if self.writes == 0 {
+            self.write_moved_at = self.now;
+        }
+        self.writes += 1;
+    }
+
+    fn store_again(&mut self, name: Multihash, out: &mut Vec<Effect<P>>) {
+        let Some(record) = self.records.get_mut(&name) else { return };
+        let Some((payload, intent)) = record.again.take().map(|again| *again) else { return };
+        if self.poisoned {
+            let named = payload.named();
+            self.storing_bytes = self.storing_bytes.saturating_sub(u64::from(named.length));
+            for waiter in core::mem::take(&mut record.waiters) {
+                self.completed.push_back(Completed { named, waiter, result: Err(StoreFailure::Poisoned) });
+            }
+            return;
+        }
+        record.state = State::Storing(intent, Space::Common);
+        record.trusted_until = self.now.saturating_add(self.grace_ticks);
+        record.length = payload.length();
+        self.write_begins();
+        out.push(Effect::Store { payload, intent, space: Space::Common });
+    }
+
+    /// Updates the counts, the reclamation schedule and the tracking of a block after a change.
+    fn settle(&mut self, name: Multihash) {
+        self.watched.remove(&name);
+        let Some(record) = self.records.get_mut(&name) else { return };
+
+        let logged = record.log_entries > 0;
+        let takes_room = matches!(record.state, State::Durable | State::Storing(..))
+            || (record.state == State::Unknown && record.is_suspected);
+        let staged = takes_room && !logged && record.row != Row::Visible;
+        if staged && record.staged_since.is_some() {
+            let location =
+                if matches!(record.state, State::Storing(..)) { Location::Arriving } else { Location::Stored };
+            record.charge = Some(self.staging.charge(record.charge, record.length, location));
+        } else {
+            self.staging.refund(record.charge.take());
+        }
+
+        let busy = matches!(record.state, State::Statting | State::Storing(..) | State::Reclaiming);
+        let used = logged || record.leases.total() > 0;
+        let there = match record.state {
+            State::Durable => true,
+            State::Unknown => record.is_suspected || record.row == Row::Absent,
+            State::Statting | State::Storing(..) | State::Absent | State::Damaged | State::Reclaiming => false,
+        };
+        let forget = !busy && !used && (!there || record.row == Row::Visible) && record.leases.total() == 0;
+        let candidate = !busy && !used && there && record.row != Row::Visible;
+        let held_back = record.held_until > self.compacted && record.row == Row::Absent;
+        let due = if candidate && !held_back {
+            let ticks = if record.awaits_eviction() { self.evict_ticks_min } else { self.grace_ticks };
+            let since = record.staged_since.filter(|_| record.grace != Grace::Forfeited);
+            let tick = since.map_or(self.now, |since| since.saturating_add(ticks));
+            Some(Due { tick, is_surplus: record.charge == Some(Charge::Surplus) })
+        } else {
+            record.check = None;
+            None
+        };
+        let due = if record.check.is_some() { None } else { due };
+        let overdue = record
+            .due
+            .zip(due)
+            .is_some_and(|(old, new)| old.tick <= self.now && new.tick <= self.now && old.is_surplus == new.is_surplus);
+        if record.due != due && !overdue {
+            if let Some(old) = record.due {
+                self.due.remove(old, name);
+            }
+            match due {
+                Some(new) if self.now < new.tick => self.due_later.push(name),
+                Some(new) => self.due.insert(new, name),
+                None => {}
+            }
+            record.due = due;
+        }
+        if forget {
+            self.records.swap_remove(&name);
+        }
+    }
+}
+
+/// Why an entry no longer protects a block.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum LogEnd {
+    /// The entry was applied, and the block has a row.
+    Applied,
+    Compacted,
+    Truncated,
+}
+
+/// Limits the deleted blocks processed in one step after a compaction: about a millisecond of the consensus loop.
+const SETTLED_AT_ONCE: usize = 4_096;

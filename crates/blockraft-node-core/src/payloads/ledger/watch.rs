@@ -1,0 +1,41 @@
+//! Blocks that are watched for an eviction.
+
+use std::collections::BTreeSet;
+
+use blockraft_blocks::Multihash;
+use blockraft_types::LogIndex;
+
+use crate::payloads::effect::Effect;
+use crate::payloads::ledger::Ledger;
+use crate::payloads::payload::Payload;
+
+impl<P: Payload> Ledger<P> {
+    /// Watches the blocks, and no others. Any change of a block's record ends its watch.
+    pub(crate) fn watch(&mut self, names: &[Multihash]) {
+        self.watched = names.iter().copied().collect();
+    }
+
+    /// The watched blocks that nothing has touched.
+    pub(crate) fn end_watch(&mut self) -> BTreeSet<Multihash> {
+        core::mem::take(&mut self.watched)
+    }
+
+    /// Deletes the copy unless it is in use, or an entry of the log names it. Tells whether the deletion has begun.
+    pub(crate) fn drop_copy(&mut self, name: Multihash, out: &mut Vec<Effect<P>>) -> bool {
+        let (is_logged, before) = (self.records.get(&name).is_some_and(|record| 0 < record.log_entries), out.len());
+        if !is_logged {
+            self.shed(name, out);
+        }
+        before < out.len()
+    }
+
+    /// The last delete entry whose blocks wait for compaction.
+    pub(crate) fn last_delete(&self) -> Option<LogIndex> {
+        self.held.last_key_value().map(|(index, _)| *index)
+    }
+
+    /// The last entry that has left the log for good.
+    pub(crate) const fn compacted_through(&self) -> LogIndex {
+        self.compacted
+    }
+}

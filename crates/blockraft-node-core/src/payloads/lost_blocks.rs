@@ -1,0 +1,58 @@
+//! Blocks of snapshots that no reachable peer has.
+//!
+//! Such a block may have been deleted after the snapshot was made. If a later snapshot has the same row, the block is
+//! lost, unless a member that is away has a copy.
+
+use std::collections::BTreeMap;
+
+use blockraft_blocks::Multihash;
+use blockraft_types::Position;
+
+use crate::payloads::manifest::ManifestRow;
+
+#[derive(Debug)]
+pub(crate) struct LostBlocks {
+    /// The missed blocks, with the entry that created the row: of earlier snapshots, and of the present snapshot.
+    earlier: BTreeMap<Multihash, Position>,
+    present: BTreeMap<Multihash, Position>,
+    /// The first block that the present snapshot has missed again.
+    first: Option<Multihash>,
+}
+
+impl LostBlocks {
+    pub(crate) const fn new() -> Self {
+        Self { earlier: BTreeMap::new(), present: BTreeMap::new(), first: None }
+    }
+
+    /// Begins another snapshot.
+    pub(crate) fn begin(&mut self) {
+        if LOST_MAX < self.earlier.len() + self.present.len() {
+            self.earlier.clear();
+        }
+        self.earlier.append(&mut self.present);
+        self.first = None;
+    }
+
+    /// Records a miss, and tells whether an earlier snapshot missed the same row.
+    pub(crate) fn missed(&mut self, row: &ManifestRow) -> bool {
+        let name = row.named.name;
+        if self.present.len() < LOST_MAX {
+            self.present.insert(name, row.created);
+        }
+        let is_again = self.earlier.remove(&name) == Some(row.created);
+        self.first = self.first.or(is_again.then_some(name));
+        is_again
+    }
+
+    /// Records a durable copy, and tells whether the block was missed.
+    pub(crate) fn found(&mut self, name: Multihash) -> bool {
+        self.earlier.remove(&name).or_else(|| self.present.remove(&name)).is_some()
+    }
+
+    pub(crate) const fn first(&self) -> Option<Multihash> {
+        self.first
+    }
+}
+
+/// The most missed blocks on record for a snapshot. A snapshot with more is never complete.
+const LOST_MAX: usize = 65_536;

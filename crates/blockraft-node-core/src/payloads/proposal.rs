@@ -1,0 +1,123 @@
+//! Proposals at the leader: the wait for durable payloads, and the leases until the entry is in the log.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use blockraft_blocks::Multihash;
+
+use crate::payloads::effect::ProposalRefusal;
+use crate::payloads::ledger::Ledger;
+use crate::payloads::ledger::record::Holder;
+use crate::payloads::payload::{Named, Payload};
+use crate::payloads::ticket::ProposalTicket;
+
+#[derive(Debug, Default)]
+pub(crate) struct Proposals {
+    open: BTreeMap<ProposalTicket, Proposal>,
+    waiting: BTreeMap<Multihash, BTreeSet<ProposalTicket>>,
+    waiting_count: usize,
+}
+
+#[derive(Debug)]
+struct Proposal {
+    names: Vec<Named>,
+    /// The names that weren't durable at the start, each with every length claimed for it.
+    claims: BTreeSet<Named>,
+    missing: BTreeSet<Multihash>,
+    deadline: u64,
+}
+
+/// A finished wait.
+#[derive(Debug)]
+pub(crate) enum Settled {
+    Ready(ProposalTicket),
+    Refused(ProposalTicket, ProposalRefusal),
+}
+
+impl Proposals {
+    pub(crate) const fn waiting_count(&self) -> usize {
+        self.waiting_count
+    }
+
+    /// Leases the payloads and returns the payloads not durable yet.
+    pub(crate) fn open<P: Payload>(
+        &mut self,
+        ticket: ProposalTicket,
+        names: &[Named],
+        deadline: u64,
+        ledger: &mut Ledger<P>,
+    ) -> Vec<Named> {
+        for named in names {
+            ledger.lease(named.name, Holder::Proposer);
+        }
+        let claims: BTreeSet<Named> =
+            names.iter().filter(|named| ledger.durable_length(named.name).is_none()).copied().collect();
+        let missing: BTreeSet<Multihash> = claims.iter().map(|named| named.name).collect();
+        for name in &missing {
+            self.waiting.entry(*name).or_default().insert(ticket);
+        }
+        self.waiting_count += usize::from(!missing.is_empty());
+        let lacking = claims.iter().copied().collect();
+        self.open.insert(ticket, Proposal { names: names.to_vec(), claims, missing, deadline });
+        lacking
+    }
+
+    pub(crate) fn is_open(&self, ticket: ProposalTicket) -> bool {
+        self.open.contains_key(&ticket)
+    }
+
+    /// Records a durable payload, and returns the proposals ready or refused by now. The caller closes refused
+    /// proposals.
+    pub(crate) fn durable(&mut self, durable: Named) -> Vec<Settled> {
+        let mut settled = Vec::new();
+        for ticket in self.waiting.remove(&durable.name).unwrap_or_default() {
+            let Some(proposal) = self.open.get_mut(&ticket) else { continue };
+            proposal.missing.remove(&durable.name);
+            let any_length = Named { length: 0, ..durable }..=Named { length: u32::MAX, ..durable };
+            if proposal.claims.range(any_length).any(|claim| claim.length != durable.length) {
+                settled.push(Settled::Refused(ticket, ProposalRefusal::Length));
+                self.waiting_count -= usize::from(proposal.missing.is_empty());
+            } else if proposal.missing.is_empty() {
+                self.waiting_count -= 1;
+                settled.push(Settled::Ready(ticket));
+            }
+        }
+        settled
+    }
+
+    /// Ends the leases, and returns the names still missing.
+    pub(crate) fn close<P: Payload>(&mut self, ticket: ProposalTicket, ledger: &mut Ledger<P>) -> BTreeSet<Multihash> {
+        let Some(proposal) = self.open.remove(&ticket) else { return BTreeSet::new() };
+        for named in &proposal.names {
+            ledger.release(named.name, Holder::Proposer);
+        }
+        self.waiting_count -= usize::from(!proposal.missing.is_empty());
+        for name in &proposal.missing {
+            if let Some(tickets) = self.waiting.get_mut(name) {
+                tickets.remove(&ticket);
+                if tickets.is_empty() {
+                    self.waiting.remove(name);
+                }
+            }
+        }
+        proposal.missing
+    }
+
+    /// The number of proposals waiting for the payload.
+    pub(crate) fn waiting_for(&self, name: Multihash) -> usize {
+        self.waiting.get(&name).map_or(0, BTreeSet::len)
+    }
+
+    /// Proposals past their deadline.
+    pub(crate) fn overdue(&self, now: u64) -> Vec<ProposalTicket> {
+        if self.waiting_count == 0 {
+            return Vec::new();
+        }
+        let is_overdue = |proposal: &Proposal| !proposal.missing.is_empty() && proposal.deadline <= now;
+        self.open.iter().filter(|(_, proposal)| is_overdue(proposal)).map(|(ticket, _)| *ticket).collect()
+    }
+
+    /// All waiting proposals.
+    pub(crate) fn all_waiting(&self) -> Vec<ProposalTicket> {
+        self.open.iter().filter(|(_, proposal)| !proposal.missing.is_empty()).map(|(ticket, _)| *ticket).collect()
+    }
+}

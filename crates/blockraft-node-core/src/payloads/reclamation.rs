@@ -1,0 +1,210 @@
+//! Deletion of unused blocks: blocks without a row, an entry in the un-compacted log, or a lease.
+//!
+//! The state machine owns the rows, so the question about rows is an effect, and the answer is an input. The question
+//! can't race with applied entries. A block gets a row only through an entry, and the ledger cancels a question as soon
+//! as the name gets an entry, a lease or a put, or is deleted; a late answer has an outdated ticket and is ignored.
+//!
+//! No deletion starts before replay has rebuilt the set of names, and names leave the set only through a *synced*
+//! compaction.
+//!
+//! Deleted blocks that wait for their entries to leave the log trigger a compaction:
+//!
+//! | deleted blocks waiting | the node compacts |
+//! |---|---|
+//! | more than 4,096 | within ten seconds if all members have the entries, and otherwise after `log_seconds_max` |
+//! | more than 65,536, or any on a full disk | at once, even if a lagging member then needs a snapshot |
+//!
+//! A restart resets this count.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use blockraft_blocks::Multihash;
+use blockraft_types::{LostTail, Term};
+
+use crate::payloads::config::Config;
+use crate::payloads::effect::Effect;
+use crate::payloads::ledger::Ledger;
+use crate::payloads::payload::{Named, Payload};
+use crate::payloads::status::SweepStatus;
+use crate::payloads::ticket::CheckTicket;
+use crate::payloads::tickets::Tickets;
+
+#[derive(Debug)]
+pub(crate) struct Reclamation {
+    checks: BTreeMap<CheckTicket, Check>,
+    checking: usize,
+    sweep: Sweep,
+    /// Whether the next page of the store answers another component. Pages have no tickets.
+    is_lent: bool,
+    /// Holds the sweep: the blocks of lost entries would look like orphans.
+    lost: Option<LostTail>,
+}
+
+#[derive(Debug)]
+enum Check {
+    /// Blocks due for reclamation.
+    Due(Vec<Multihash>),
+    /// Blocks of a sweep page unknown to the ledger, and the start of the next page.
+    Swept(Vec<Named>, Option<Multihash>),
+}
+
+/// The sweep through the store after start-up.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Sweep {
+    AwaitReplay,
+    /// The next page starts after this name, at this tick.
+    Pause {
+        after: Option<Multihash>,
+        until: u64,
+    },
+    /// A page, or the answer about its rows, is expected. `again` is the tick from which on the sweep then starts again,
+    /// if it has to: a second page beside this one could be taken for it.
+    Page {
+        again: Option<u64>,
+    },
+    Done,
+}
+
+impl Reclamation {
+    pub(crate) const fn new() -> Self {
+        Self { checks: BTreeMap::new(), checking: 0, sweep: Sweep::AwaitReplay, is_lent: false, lost: None }
+    }
+
+    pub(crate) const fn log_lost(&mut self, lost: LostTail) {
+        self.lost = Some(lost);
+    }
+
+    /// Notes the term of a new entry, or of an installed snapshot.
+    pub(crate) fn log_reaches(&mut self, term: Term) {
+        self.lost.take_if(|lost| lost.is_made_good_by(term));
+    }
+
+    pub(crate) fn replay_finished(&mut self) {
+        if self.sweep == Sweep::AwaitReplay {
+            self.sweep = Sweep::Pause { after: None, until: 0 };
+        }
+    }
+
+    pub(crate) fn tick<P: Payload>(
+        &mut self,
+        now: u64,
+        config: &Config,
+        (ledger, tickets, out): (&mut Ledger<P>, &mut Tickets, &mut Vec<Effect<P>>),
+    ) {
+        if self.sweep == Sweep::AwaitReplay || ledger.is_poisoned() {
+            return;
+        }
+        let room = config.reclaims_max.saturating_sub(self.checking + ledger.reclaiming());
+        if room > 0 {
+            let ticket = CheckTicket(tickets.draw());
+            let names = ledger.check_due(ticket, room);
+            if !names.is_empty() {
+                self.ask(ticket, Check::Due(names.clone()), names, out);
+            }
+        }
+        if let Sweep::Pause { after, until } = self.sweep
+            && until <= now
+            && self.lost.is_none()
+            && !self.is_lent
+            && ledger.staged_and_surplus_blocks() < config.staged_blocks_max
+        {
+            self.sweep = Sweep::Page { again: None };
+            out.push(Effect::ListStore { after, limit: config.sweep_page });
+        }
+    }
+
+    /// Lets another component ask for a page of the store, unless a page is expected.
+    pub(crate) const fn lend_listing(&mut self) -> bool {
+        let is_free = !self.is_lent && matches!(self.sweep, Sweep::Pause { .. } | Sweep::Done);
+        self.is_lent |= is_free;
+        is_free
+    }
+
+    /// A page has arrived: tells whether the page answers another component.
+    pub(crate) const fn end_loan(&mut self) -> bool {
+        core::mem::replace(&mut self.is_lent, false)
+    }
+
+    /// Handles a page of the sweep.
+    pub(crate) fn listed<P: Payload>(
+        &mut self,
+        entries: Vec<Named>,
+        next: Option<Multihash>,
+        pause_until: u64,
+        (ledger, tickets, out): (&mut Ledger<P>, &mut Tickets, &mut Vec<Effect<P>>),
+    ) {
+        if !matches!(self.sweep, Sweep::Page { .. }) {
+            return;
+        }
+        let unknown: Vec<Named> = entries.into_iter().filter(|named| !ledger.listed(named.name)).collect();
+        if unknown.is_empty() {
+            self.next_page(next, pause_until);
+            return;
+        }
+        let names = unknown.iter().map(|named| named.name).collect();
+        self.ask(CheckTicket(tickets.draw()), Check::Swept(unknown, next), names, out);
+    }
+
+    /// Handles the answer to a row question.
+    pub(crate) fn rows_checked<P: Payload>(
+        &mut self,
+        ticket: CheckTicket,
+        absent: &[Multihash],
+        pause_until: u64,
+        (ledger, out): (&mut Ledger<P>, &mut Vec<Effect<P>>),
+    ) {
+        let absent: BTreeSet<Multihash> = absent.iter().copied().collect();
+        match self.checks.remove(&ticket) {
+            None => {}
+            Some(Check::Due(names)) => {
+                self.checking -= names.len();
+                for name in names {
+                    ledger.row_checked(name, ticket, absent.contains(&name), out);
+                }
+            }
+            Some(Check::Swept(unknown, next)) => {
+                self.checking -= unknown.len();
+                // Orphans are checked again after the grace period, so that any use in the meantime counts.
+                for named in unknown.into_iter().filter(|named| absent.contains(&named.name)) {
+                    ledger.found_orphan(named);
+                }
+                self.next_page(next, pause_until);
+            }
+        }
+    }
+
+    /// Starts the sweep again, because all rows may have changed.
+    pub(crate) fn sweep_again(&mut self, at: u64) {
+        match &mut self.sweep {
+            Sweep::AwaitReplay => {}
+            Sweep::Page { again } => *again = Some(at),
+            Sweep::Pause { .. } | Sweep::Done => self.sweep = Sweep::Pause { after: None, until: at },
+        }
+    }
+
+    pub(crate) const fn checking(&self) -> usize {
+        self.checking
+    }
+
+    pub(crate) const fn sweep(&self) -> SweepStatus {
+        match self.sweep {
+            Sweep::AwaitReplay => SweepStatus::Waiting,
+            Sweep::Pause { .. } | Sweep::Page { .. } => SweepStatus::Running,
+            Sweep::Done => SweepStatus::Done,
+        }
+    }
+
+    fn next_page(&mut self, next: Option<Multihash>, until: u64) {
+        self.sweep = match (self.sweep, next) {
+            (Sweep::Page { again: Some(at) }, _) => Sweep::Pause { after: None, until: at },
+            (_, Some(next)) => Sweep::Pause { after: Some(next), until },
+            (_, None) => Sweep::Done,
+        };
+    }
+
+    fn ask<P>(&mut self, ticket: CheckTicket, check: Check, names: Vec<Multihash>, out: &mut Vec<Effect<P>>) {
+        self.checking += names.len();
+        self.checks.insert(ticket, check);
+        out.push(Effect::CheckRows { ticket, names });
+    }
+}

@@ -1,0 +1,99 @@
+//! Room for a snapshot: a full store drops the blocks that the snapshot doesn't name.
+//!
+//! The store and the snapshot both list names in order, so a page of each is enough for the comparison.
+//!
+//! Until the snapshot is installed, the follower's old rows and entries may have no payloads. This is safe without a
+//! marker on disk:
+//!
+//! - No needed copy is deleted. The snapshot is committed and newer than every entry that this log has held, and any
+//!   append stops the deletions. So every put of a dropped block in this log was either undone by a committed delete or
+//!   will never commit.
+//! - Blocks in a trusted pack can be dropped too, because the snapshot is newer than the entries that needed a local copy.
+//! - A later put doesn't rely on the old copy, because the gate checks the block store, never the catalog.
+//! - The follower can't become leader before it has the deletes, because a log that lacks a committed entry can't win an
+//!   election. Its log is unchanged, so it can still vote.
+//! - A row without a payload is treated as damage: a read fetches the block or fails.
+//! - Log replication may resume instead, under a leader that has retained more entries. If the follower later becomes
+//!   leader, a member that waits for a dropped payload counts as stuck and gets a snapshot.
+//!
+//! If the payloads still don't fit, the follower retries with newer snapshots, at intervals that double from 4 to 30
+//! seconds. Each attempt reads the whole block list, so the interval is at least 50 seconds per million blocks.
+
+use std::collections::VecDeque;
+
+use blockraft_blocks::Multihash;
+
+use crate::payloads::config::Config;
+use crate::payloads::effect::Effect;
+use crate::payloads::ledger::Ledger;
+use crate::payloads::manifest::{Chunk, Rest};
+use crate::payloads::payload::{Named, Payload};
+use crate::payloads::reclamation::Reclamation;
+
+/// A walk through the store.
+#[derive(Debug)]
+pub(crate) struct Shedding {
+    /// Stored blocks that are not compared yet.
+    page: VecDeque<Named>,
+    listing: Listing,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Listing {
+    Next { after: Option<Multihash> },
+    Asked,
+    Over,
+}
+
+/// What the walk needs next.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Need {
+    /// The store has to list or to delete.
+    Store,
+    NextChunk,
+    /// The walk is over.
+    Nothing,
+}
+
+impl Shedding {
+    pub(crate) const fn new() -> Self {
+        Self { page: VecDeque::new(), listing: Listing::Next { after: None } }
+    }
+
+    /// Takes a page of the store, unless an earlier walk asked for the page.
+    pub(crate) fn listed(&mut self, entries: Vec<Named>, next: Option<Multihash>) {
+        if self.listing == Listing::Asked {
+            // A store that withholds its listing would be asked for ever.
+            self.listing =
+                if next.is_none() || entries.is_empty() { Listing::Over } else { Listing::Next { after: next } };
+            self.page = entries.into();
+        }
+    }
+
+    /// Drops the stored blocks in the range of `chunk` that the chunk doesn't name, or leaves in a bucket.
+    pub(crate) fn compare<P: Payload>(
+        &mut self,
+        chunk: &Chunk,
+        (config, is_dispensable): (&Config, fn(&[u8]) -> bool),
+        (ledger, reclamation, out): (&mut Ledger<P>, &mut Reclamation, &mut Vec<Effect<P>>),
+    ) -> Need {
+        while let Some(&Named { name, .. }) = self.page.front() {
+            match chunk.rows.binary_search_by_key(&name, |row| row.named.name) {
+                Ok(place) if chunk.rows.get(place).is_some_and(|row| !is_dispensable(&row.bond)) => {}
+                // A store that lists out of order must not lose the blocks of earlier chunks.
+                Err(_) if Some(name) <= chunk.after => {}
+                Err(place) if place == chunk.rows.len() && chunk.rest == Rest::More => return Need::NextChunk,
+                _ if config.reclaims_max <= ledger.reclaiming() + reclamation.checking() => return Need::Store,
+                _ => ledger.shed(name, out),
+            }
+            self.page.pop_front();
+        }
+        if let Listing::Next { after } = self.listing
+            && reclamation.lend_listing()
+        {
+            self.listing = Listing::Asked;
+            out.push(Effect::ListStore { after, limit: config.sweep_page });
+        }
+        if self.listing == Listing::Over { Need::Nothing } else { Need::Store }
+    }
+}

@@ -1,0 +1,293 @@
+//! Exports of snapshots to members that are far behind.
+//!
+//! An export is a consistent view of this node's state, read in chunks. An open export limits log compaction, so that
+//! the entries the receiver needs next stay in the log, together with the bytes of blocks deleted since. After the
+//! installation, the log is kept from the receiver's last durable entry on, until the receiver has caught up. Otherwise
+//! a log compacted faster than the receiver reads would require one snapshot after another.
+//!
+//! An export is closed when the receiver is silent for too long (dead or stuck) or when the kept part of the log grows
+//! too large. When space is short, an export is also closed if it keeps deleted blocks from being reclaimed, or if it holds
+//! up an eviction after its receiver has disconnected. The receiver then asks for a newer snapshot and keeps its payloads.
+//!
+//! By default, a node closes an export after a minute without progress, or when it retains a million log entries, a
+//! million deleted blocks, or 16 GiB of log and deleted blocks while as many bytes have been put.
+
+use std::collections::BTreeMap;
+
+use blockraft_blocks::Multihash;
+use blockraft_types::{LogIndex, NodeId, RemoteTicket};
+
+use crate::payloads::config::Config;
+use crate::payloads::effect::Effect;
+use crate::payloads::kept_log::{Cost, KeptLog};
+use crate::payloads::ledger::{Ledger, Presence};
+use crate::payloads::manifest::Manifest;
+use crate::payloads::message::{ChunkWanted, ExportNeeded, ExportOpened, Message, SnapshotWanted};
+use crate::payloads::payload::Payload;
+use crate::payloads::ticket::ExportTicket;
+use crate::payloads::tickets::Tickets;
+
+#[derive(Debug, Default)]
+pub(crate) struct SnapshotExports {
+    open: BTreeMap<ExportTicket, Export>,
+    /// Deleted blocks whose length the store has yet to tell, with their delete entry.
+    unmeasured: BTreeMap<Multihash, LogIndex>,
+}
+
+#[derive(Debug)]
+struct Export {
+    to: NodeId,
+    /// The ticket of the receiver's question.
+    asked: RemoteTicket,
+    /// The log after this entry is kept.
+    pinned: LogIndex,
+    kept: KeptLog,
+    /// Set once the view is open.
+    manifest: Option<Manifest>,
+    reading: Reading,
+    used_at: u64,
+    /// The receiver has disconnected and not used the export since. It may have stopped, or restarted and forgotten it.
+    is_interrupted: bool,
+}
+
+impl Export {
+    const fn note_request(&mut self, now: u64) {
+        self.used_at = now;
+        self.is_interrupted = false;
+    }
+}
+
+/// The use of the consistent view.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Reading {
+    Idle,
+    /// A chunk is on its way from the table to the lane.
+    Chunk,
+    /// The receiver has all rows, and the view is released.
+    Over,
+}
+
+impl SnapshotExports {
+    /// Handles a request for a snapshot. A member has at most one export; a repeated question gets the same answer.
+    pub(crate) fn wanted<P>(
+        &mut self,
+        from: NodeId,
+        wanted: SnapshotWanted,
+        (now, applied, config): (u64, LogIndex, &Config),
+        (tickets, out): (&mut Tickets, &mut Vec<Effect<P>>),
+    ) {
+        let known = self.open.iter_mut().find(|(_, export)| export.to == from);
+        if let Some((&ticket, export)) = known {
+            if export.asked == wanted.ticket {
+                export.note_request(now);
+                let opened = export.manifest.clone();
+                out.extend(opened.map(|manifest| told(from, wanted.ticket, tickets.remote(ticket.0), manifest)));
+                return;
+            }
+            self.close(ticket, out);
+        }
+        if self.open.len() >= config.exports_max || applied < wanted.least {
+            return;
+        }
+        let ticket = ExportTicket(tickets.draw());
+        // Pin the log before the view opens, so that no entry after the view can be compacted.
+        let export = Export {
+            to: from,
+            asked: wanted.ticket,
+            pinned: applied,
+            kept: KeptLog::default(),
+            manifest: None,
+            reading: Reading::Idle,
+            used_at: now,
+            is_interrupted: false,
+        };
+        self.open.insert(ticket, export);
+        out.push(Effect::OpenExport { export: ticket });
+    }
+
+    /// The view for an export is open, or can't be opened.
+    pub(crate) fn opened<P>(
+        &mut self,
+        ticket: ExportTicket,
+        manifest: Option<Manifest>,
+        tickets: &Tickets,
+        out: &mut Vec<Effect<P>>,
+    ) {
+        let Some(export) = self.open.get_mut(&ticket) else {
+            out.push(Effect::CloseExport { export: ticket });
+            return;
+        };
+        let Some(manifest) = manifest else {
+            self.open.remove(&ticket);
+            return;
+        };
+        export.pinned = export.pinned.max(manifest.position.index);
+        export.manifest = Some(manifest.clone());
+        out.push(told(export.to, export.asked, tickets.remote(ticket.0), manifest));
+    }
+
+    /// The receiver asks for the next rows.
+    pub(crate) fn chunk_wanted<P>(
+        &mut self,
+        from: NodeId,
+        wanted: ChunkWanted,
+        (now, config): (u64, &Config),
+        (tickets, out): (&Tickets, &mut Vec<Effect<P>>),
+    ) {
+        let ticket = tickets.own(wanted.export).map(ExportTicket);
+        let export = ticket.and_then(|ticket| Some((ticket, self.open.get_mut(&ticket)?)));
+        let is_readable = |export: &Export| export.manifest.is_some() && export.reading != Reading::Over;
+        let Some((ticket, export)) = export.filter(|(_, export)| export.to == from && is_readable(export)) else {
+            out.push(Effect::Send { to: from, message: Message::ExportGone(wanted.export) });
+            return;
+        };
+        export.note_request(now);
+        // Send one chunk at a time, so that repeated questions cost nothing.
+        if export.reading == Reading::Idle {
+            export.reading = Reading::Chunk;
+            let (rows_max, payload_bytes_max) = (config.chunk_rows_max, config.chunk_payload_bytes_max);
+            let (to, remote, after) = (from, wanted.export, wanted.after);
+            out.push(Effect::SendChunk { to, export: ticket, remote, after, rows_max, payload_bytes_max });
+        }
+    }
+
+    /// The lane has taken or lost a chunk.
+    pub(crate) fn chunk_sent(&mut self, ticket: ExportTicket, now: u64) {
+        if let Some(export) = self.open.get_mut(&ticket) {
+            if export.reading == Reading::Chunk {
+                export.reading = Reading::Idle;
+            }
+            export.used_at = now;
+        }
+    }
+
+    /// The receiver has made progress and asks to keep the log. The export ends when the receiver has caught up.
+    pub(crate) fn needed<P>(
+        &mut self,
+        from: NodeId,
+        needed: ExportNeeded,
+        (now, applied): (u64, LogIndex),
+        (tickets, out): (&Tickets, &mut Vec<Effect<P>>),
+    ) {
+        let ticket = tickets.own(needed.export).map(ExportTicket);
+        let export = ticket.and_then(|ticket| Some((ticket, self.open.get_mut(&ticket)?)));
+        let open = export.filter(|(_, export)| export.to == from);
+        let gone = Effect::Send { to: from, message: Message::ExportGone(needed.export) };
+        let Some((ticket, export)) = open else { return out.push(gone) };
+        let Some(covered) = export.manifest.as_ref().map(|manifest| manifest.position.index) else { return };
+        export.note_request(now);
+        if needed.after <= covered {
+            return;
+        }
+        export.pinned = export.pinned.max(needed.after);
+        let is_level = applied.since(export.pinned) <= LEVEL_ENTRIES_MAX;
+        if core::mem::replace(&mut export.reading, Reading::Over) != Reading::Over {
+            out.push(Effect::CloseExport { export: ticket });
+        }
+        if is_level {
+            self.open.remove(&ticket);
+            out.push(gone);
+        }
+    }
+
+    /// The receiver no longer needs the snapshot.
+    pub(crate) fn closed<P>(&mut self, from: NodeId, ticket: ExportTicket, out: &mut Vec<Effect<P>>) {
+        if self.open.get(&ticket).is_some_and(|export| export.to == from) {
+            self.close(ticket, out);
+        }
+    }
+
+    pub(crate) fn disconnected(&mut self, peer: NodeId) {
+        self.open.values_mut().filter(|export| export.to == peer).for_each(|export| export.is_interrupted = true);
+    }
+
+    /// Adds to the cost of the applied entry at `index`.
+    pub(crate) fn charge(&mut self, index: LogIndex, cost: Cost) {
+        self.open.values_mut().for_each(|export| export.kept.add(index, cost));
+    }
+
+    /// Charges a deleted block to its delete entry. Asks the store for the length, if an export keeps the block.
+    pub(crate) fn deleted<P: Payload>(
+        &mut self,
+        name: Multihash,
+        index: LogIndex,
+        ledger: &mut Ledger<P>,
+        out: &mut Vec<Effect<P>>,
+    ) {
+        if self.open.values().any(|export| export.pinned < index) {
+            self.unmeasured.insert(name, index);
+            ledger.stat(name, out);
+            self.measured(name, ledger);
+        }
+    }
+
+    /// Charges a deleted block once no store operation on the block is in progress.
+    pub(crate) fn measured<P: Payload>(&mut self, name: Multihash, ledger: &Ledger<P>) {
+        if let Some(&index) = self.unmeasured.get(&name)
+            && ledger.presence(name) != Presence::Busy
+        {
+            self.unmeasured.remove(&name);
+            self.charge(index, Cost { bytes: ledger.durable_length(name).map_or(0, u64::from), deleted_blocks: 1 });
+        }
+    }
+
+    /// Closes exports that are idle for too long or keep too much of the log. `written` returns the payload bytes of
+    /// applied entries after an index.
+    pub(crate) fn tick<P>(
+        &mut self,
+        (now, applied, config): (u64, LogIndex, &Config),
+        written: impl Fn(LogIndex) -> u64,
+        out: &mut Vec<Effect<P>>,
+    ) {
+        let is_over = |export: &mut Export| {
+            let kept = export.kept.keep_after(export.pinned);
+            // Deletes alone take no further space.
+            let bytes = kept.bytes.min(written(export.pinned));
+            export.used_at.saturating_add(config.export_ticks_max) <= now
+                || config.pinned_entries_max < applied.since(export.pinned).max(kept.deleted_blocks)
+                || config.pinned_payload_bytes_max < bytes
+        };
+        self.close_if(is_over, out);
+        if self.open.is_empty() {
+            self.unmeasured.clear();
+        }
+    }
+
+    /// Closes the exports that keep the entry at `index` in the log.
+    pub(crate) fn close_keeping<P>(&mut self, index: LogIndex, out: &mut Vec<Effect<P>>) {
+        self.close_if(|export| export.pinned < index, out);
+    }
+
+    /// As [`close_keeping`](Self::close_keeping), but spares the exports that are in use.
+    pub(crate) fn close_interrupted_keeping<P>(&mut self, index: LogIndex, out: &mut Vec<Effect<P>>) {
+        self.close_if(|export| export.is_interrupted && export.pinned < index, out);
+    }
+
+    /// The highest index the log may be compacted to.
+    pub(crate) fn floor(&self) -> LogIndex {
+        self.open.values().map(|export| export.pinned).min().unwrap_or(LogIndex(u64::MAX))
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.open.len()
+    }
+
+    fn close_if<P>(&mut self, is_chosen: impl Fn(&mut Export) -> bool, out: &mut Vec<Effect<P>>) {
+        let chosen: Vec<ExportTicket> =
+            self.open.iter_mut().filter_map(|(ticket, export)| is_chosen(export).then_some(*ticket)).collect();
+        chosen.into_iter().for_each(|ticket| self.close(ticket, out));
+    }
+
+    fn close<P>(&mut self, ticket: ExportTicket, out: &mut Vec<Effect<P>>) {
+        if self.open.remove(&ticket).is_some_and(|export| export.reading != Reading::Over) {
+            out.push(Effect::CloseExport { export: ticket });
+        }
+    }
+}
+
+fn told<P>(to: NodeId, asked: RemoteTicket, export: RemoteTicket, manifest: Manifest) -> Effect<P> {
+    Effect::Send { to, message: Message::ExportOpened(ExportOpened { ticket: asked, export, manifest }) }
+}
+
+/// A receiver lacking at most so many entries counts as caught up.
+const LEVEL_ENTRIES_MAX: u64 = 16;

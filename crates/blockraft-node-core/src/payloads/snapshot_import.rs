@@ -1,0 +1,594 @@
+//! The import of a snapshot: chunks of names from one peer, payloads from all peers.
+//!
+//! Names arrive in order, at most two chunks ahead. A chunk is passed to the state machine only when all named blocks
+//! are durable on this node, in a bucket, or lost on all members. Blocks that are already durable are
+//! not fetched, whether they came from an earlier import, another snapshot or the log.
+//!
+//! The exporting peer may fail or close its export. The import then asks the current leader for a newer snapshot;
+//! chunks of different snapshots are never mixed, and received payloads are kept. While payloads arrive, and afterwards
+//! until the log has caught up, the exporting peer is regularly asked to keep its log.
+//!
+//! A node without room first reads the names of a snapshot only to drop other blocks. A block that no peer delivers is
+//! passed over. An import that can't finish for either reason begins again, with growing pauses.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use blockraft_blocks::Multihash;
+use blockraft_types::{LogIndex, NodeId, Position, RemoteTicket};
+
+use crate::payloads::config::Config;
+use crate::payloads::effect::Effect;
+use crate::payloads::fetch::{Fetches, Purpose};
+use crate::payloads::ledger::record::Holder;
+use crate::payloads::ledger::{Ledger, Presence};
+use crate::payloads::lost_blocks::LostBlocks;
+use crate::payloads::manifest::{Chunk, Manifest, Rest, Sealed};
+use crate::payloads::message::{ChunkWanted, ExportNeeded, ExportOpened, Message, SnapshotWanted};
+use crate::payloads::payload::{Named, Payload};
+use crate::payloads::reclamation::Reclamation;
+use crate::payloads::shedding::{Need, Shedding};
+use crate::payloads::tickets::Tickets;
+use crate::payloads::view::View;
+
+#[derive(Debug)]
+pub(crate) struct SnapshotImport {
+    /// The leader's last offer: the leader, and the last entry to be covered by the snapshot.
+    offer: Option<(NodeId, LogIndex)>,
+    stage: Stage,
+    setbacks: Setbacks,
+    /// The greatest position that the log has held since the start.
+    newest: Position,
+    leftovers: Leftovers,
+    /// The installed snapshot; the exporting peer keeps its log after the snapshot until the local log has caught up.
+    followed: Option<Followed>,
+    /// The number of names that the state machine has stored since the start.
+    pub(crate) imported: u64,
+    /// The number of non-empty blocks of the current snapshot that it has stored.
+    pub(crate) snapshot_blocks: u64,
+}
+
+/// What the attempts since the first offer have met.
+#[derive(Debug)]
+struct Setbacks {
+    lost: LostBlocks,
+    /// Whether the store has dropped blocks since an import last stopped for lack of room.
+    has_shed: bool,
+    /// The bytes of a snapshot that didn't fit even so.
+    unfit_bytes: Option<u64>,
+    pauses: u32,
+    /// The attempts that ended because a chunk didn't come in time.
+    silences: u32,
+}
+
+impl Setbacks {
+    const NONE: Self = Self { lost: LostBlocks::new(), has_shed: false, unfit_bytes: None, pauses: 0, silences: 0 };
+
+    /// The ticks that a request for a chunk gets. One silence may be a dead peer; further ones suggest a slow line.
+    fn chunk_patience(&self, config: &Config) -> u64 {
+        let doubled = config.fetch_ticks_max.saturating_mul(1 << self.silences.saturating_sub(1).min(16));
+        doubled.min(config.export_ticks_max / 2).max(config.fetch_ticks_max)
+    }
+
+    /// The ticks before the next attempt. Each attempt reads all names, so a large state gets longer pauses.
+    fn pause(&self, manifest: &Manifest, config: &Config) -> u64 {
+        let doubled = config.fetch_ticks_max.saturating_mul(2 << self.pauses.min(16));
+        doubled.min(config.export_ticks_max / 2).max((manifest.blocks / 1_000).saturating_mul(config.sweep_ticks))
+    }
+}
+
+/// Whether rows of an interrupted earlier import may exist beside the state. Such rows protect their payloads from
+/// reclamation, so that the next import finds the payloads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Leftovers {
+    Possible,
+    None,
+}
+
+#[derive(Debug)]
+enum Stage {
+    Idle,
+    /// The manifest was requested.
+    Asking {
+        from: NodeId,
+        counter: u64,
+        asked_at: u64,
+    },
+    Pulling(Box<Pull>),
+    /// All blocks are here, except some that only members that are away may have.
+    Resting {
+        until: u64,
+    },
+    /// The state machine is making the import durable.
+    Sealing(Source),
+    /// The snapshot was passed to consensus, which decides.
+    Complete(Source),
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Followed {
+    from: NodeId,
+    export: RemoteTicket,
+    /// The last durable entry of the local log, and the last entry reported to the exporting peer.
+    durable: LogIndex,
+    told: LogIndex,
+    told_at: u64,
+}
+
+/// Where a snapshot comes from.
+#[derive(Clone, Debug)]
+struct Source {
+    from: NodeId,
+    export: RemoteTicket,
+    manifest: Manifest,
+}
+
+#[derive(Debug)]
+struct Pull {
+    source: Source,
+    /// The first chunk is being completed.
+    chunks: VecDeque<Filling>,
+    /// The last name of the last received chunk.
+    after: Option<Multihash>,
+    names: Names,
+    questions: u32,
+    /// When the exporting peer was last told that the snapshot is needed.
+    told_at: u64,
+    /// When the last payload was found durable.
+    moved_at: u64,
+    /// Set if the names only serve to make room.
+    shedding: Option<Shedding>,
+    /// Whether rows were left out, so that the snapshot can't be installed.
+    has_gaps: bool,
+}
+
+/// Whether more chunks are expected.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Names {
+    /// The next chunk can be requested.
+    Next,
+    /// The next chunk was requested.
+    Asked {
+        at: u64,
+    },
+    All,
+}
+
+/// A chunk with payloads still being collected.
+#[derive(Debug)]
+struct Filling {
+    chunk: Chunk,
+    /// The number of rows examined so far.
+    begun: usize,
+    /// The examined blocks that are not durable on this node.
+    missing: BTreeSet<Multihash>,
+    handed: Handed,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Handed {
+    NotYet,
+    /// The state machine is writing the rows.
+    Over,
+}
+
+/// The context of an import step.
+pub(crate) struct Round<'a, P> {
+    pub(crate) now: u64,
+    pub(crate) config: &'a Config,
+    pub(crate) view: &'a View,
+    pub(crate) applied: LogIndex,
+    pub(crate) lacks_room: bool,
+    pub(crate) is_left_out: fn(&[u8]) -> bool,
+    pub(crate) is_dispensable: fn(&[u8]) -> bool,
+    pub(crate) reclamation: &'a mut Reclamation,
+    pub(crate) ledger: &'a mut Ledger<P>,
+    pub(crate) fetches: &'a mut Fetches,
+    pub(crate) tickets: &'a mut Tickets,
+    pub(crate) out: &'a mut Vec<Effect<P>>,
+}
+
+impl SnapshotImport {
+    pub(crate) const fn new() -> Self {
+        Self {
+            offer: None,
+            stage: Stage::Idle,
+            setbacks: Setbacks::NONE,
+            newest: Position::ZERO,
+            leftovers: Leftovers::Possible,
+            followed: None,
+            imported: 0,
+            snapshot_blocks: 0,
+        }
+    }
+
+    /// Handles an offer: the leader can't send the entries missing here. A running import continues if its snapshot is
+    /// recent enough, whatever its source.
+    pub(crate) fn offered<P: Payload>(&mut self, from: NodeId, least: LogIndex, round: &mut Round<'_, P>) {
+        self.offer = Some((from, least));
+        let covers = match &self.stage {
+            Stage::Idle => false,
+            Stage::Asking { from: asked, .. } => *asked == from,
+            Stage::Pulling(pull) => least <= pull.source.manifest.position.index,
+            // The snapshot is about to be installed, and meanwhile no other import may write beside the state. If the
+            // snapshot is too old, the leader's next offer will tell.
+            Stage::Resting { .. } | Stage::Sealing(_) | Stage::Complete(_) => true,
+        };
+        if !covers {
+            self.ask(round);
+        }
+    }
+
+    /// Ends the import: the log grows without a snapshot.
+    pub(crate) fn log_grows<P: Payload>(&mut self, round: &mut Round<'_, P>) {
+        self.offer = None;
+        let is_under_way = matches!(self.stage, Stage::Asking { .. } | Stage::Pulling(_) | Stage::Resting { .. });
+        if is_under_way {
+            self.setbacks = Setbacks::NONE;
+            self.abandon(round);
+        }
+        if is_under_way || self.is_idle() && self.leftovers == Leftovers::Possible {
+            self.clear(round);
+        }
+    }
+
+    /// Records an appended or replayed entry.
+    pub(crate) fn log_reaches(&mut self, position: Position) {
+        self.newest = self.newest.max(position);
+    }
+
+    /// A missed block may be available now.
+    pub(crate) const fn end_rest(&mut self) {
+        if let Stage::Resting { until } = &mut self.stage {
+            *until = 0;
+        }
+    }
+
+    /// Handles a page of the store.
+    pub(crate) fn listed<P: Payload>(&mut self, page: Vec<Named>, next: Option<Multihash>, round: &mut Round<'_, P>) {
+        if let Stage::Pulling(pull) = &mut self.stage
+            && let Some(shedding) = &mut pull.shedding
+        {
+            shedding.listed(page, next);
+            self.advance(round);
+        }
+    }
+
+    /// Records the durable end of the log: the exporting peer needs to keep only later entries.
+    pub(crate) fn log_is_durable(&mut self, through: LogIndex) {
+        if let Some(followed) = &mut self.followed {
+            followed.durable = followed.durable.max(through);
+        }
+    }
+
+    /// Handles an opened export at a peer.
+    pub(crate) fn opened<P: Payload>(&mut self, from: NodeId, opened: ExportOpened, round: &mut Round<'_, P>) {
+        let counter = round.tickets.own(opened.ticket);
+        let Stage::Asking { from: asked, counter: expected, .. } = self.stage else { return };
+        if asked != from || counter != Some(expected) {
+            return;
+        }
+        if self.offer.is_some_and(|(_, least)| opened.manifest.position.index < least) {
+            return self.ask(round);
+        }
+        // The offer may be outdated. A snapshot says nothing about the blocks of later entries.
+        let position = opened.manifest.position;
+        let supersedes = self.newest < position && round.applied < position.index;
+        self.setbacks.lost.begin();
+        self.stage = Stage::Pulling(Box::new(Pull {
+            source: Source { from, export: opened.export, manifest: opened.manifest },
+            chunks: VecDeque::new(),
+            after: None,
+            names: Names::Next,
+            questions: 0,
+            told_at: round.now,
+            moved_at: round.now,
+            shedding: (round.lacks_room && supersedes && !self.setbacks.has_shed).then(Shedding::new),
+            has_gaps: false,
+        }));
+        self.advance(round);
+    }
+
+    /// Handles a closed export at a peer.
+    pub(crate) fn gone<P: Payload>(&mut self, export: RemoteTicket, round: &mut Round<'_, P>) {
+        self.followed.take_if(|followed| followed.export == export);
+        if matches!(&self.stage, Stage::Pulling(pull) if pull.source.export == export && pull.names != Names::All) {
+            self.ask(round);
+        }
+    }
+
+    /// Accepts the next rows. Unrequested rows and rows of other snapshots are dropped.
+    pub(crate) fn arrived<P: Payload>(&mut self, export: RemoteTicket, chunk: Chunk, round: &mut Round<'_, P>) {
+        let Stage::Pulling(pull) = &mut self.stage else { return };
+        let is_next = pull.source.export == export && chunk.after == pull.after;
+        if !is_next || !matches!(pull.names, Names::Asked { .. }) || !is_in_order(&chunk) {
+            return;
+        }
+        pull.questions = 0;
+        pull.after = chunk.rows.last().map(|row| row.named.name).or(pull.after);
+        pull.names = match chunk.rest {
+            Rest::More => Names::Next,
+            Rest::Nothing => Names::All,
+        };
+        pull.chunks.push_back(Filling { chunk, begun: 0, missing: BTreeSet::new(), handed: Handed::NotYet });
+        self.advance(round);
+    }
+
+    /// Handles a durable payload.
+    pub(crate) fn durable<P: Payload>(&mut self, name: Multihash, round: &mut Round<'_, P>) {
+        if self.setbacks.lost.found(name) {
+            self.end_rest();
+        }
+        let Stage::Pulling(pull) = &mut self.stage else { return };
+        let mut found = false;
+        for filling in &mut pull.chunks {
+            if filling.missing.remove(&name) {
+                round.fetches.unwant(name, Purpose::Snapshot);
+                found = true;
+            }
+        }
+        if found {
+            pull.moved_at = round.now;
+            let waited = round.now.saturating_sub(pull.told_at);
+            if round.config.export_ticks_max / 4 <= waited {
+                pull.told_at = round.now;
+                let needed = ExportNeeded { export: pull.source.export, after: pull.source.manifest.position.index };
+                round.out.push(Effect::Send { to: pull.source.from, message: Message::ExportNeeded(needed) });
+            }
+            self.advance(round);
+        }
+    }
+
+    /// The state machine has stored the first chunk beside its state: the rows protect their blocks from now on.
+    pub(crate) fn imported<P: Payload>(&mut self, round: &mut Round<'_, P>) {
+        let Stage::Pulling(pull) = &mut self.stage else { return };
+        let Some(filling) = pull.chunks.pop_front_if(|filling| filling.handed == Handed::Over) else { return };
+        self.imported += filling.chunk.rows.len() as u64;
+        let blocks = filling.chunk.rows.iter().filter(|row| row.named.length > 0).count() as u64;
+        self.snapshot_blocks = filling.chunk.after.map_or(0, |_| self.snapshot_blocks) + blocks;
+        // Without this call the ledger would keep a record of every block until the end of the grace period.
+        filling.chunk.rows.iter().for_each(|row| round.ledger.created(row.named.name));
+        release(&filling, round.ledger);
+        if filling.chunk.rest == Rest::Nothing && pull.has_gaps {
+            if self.setbacks.lost.first().is_none() {
+                return self.ask(round);
+            }
+            let until = round.now.saturating_add(self.setbacks.pause(&pull.source.manifest, round.config));
+            self.setbacks.pauses = self.setbacks.pauses.saturating_add(1);
+            self.abandon(round);
+            self.stage = Stage::Resting { until };
+            return;
+        }
+        if filling.chunk.rest == Rest::Nothing {
+            let source = pull.source.clone();
+            round.out.push(Effect::SealImport { manifest: source.manifest.clone() });
+            self.stage = Stage::Sealing(source);
+            return;
+        }
+        self.advance(round);
+    }
+
+    /// Handles the end of sealing: the import is durable, or doesn't match its manifest.
+    pub(crate) fn sealed<P: Payload>(&mut self, outcome: Sealed, round: &mut Round<'_, P>) {
+        let Stage::Sealing(source) = &self.stage else { return };
+        match outcome {
+            Sealed::Whole => {
+                round.out.push(Effect::SnapshotComplete { manifest: source.manifest.clone() });
+                self.stage = Stage::Complete(source.clone());
+            }
+            Sealed::Broken => self.ask(round),
+        }
+    }
+
+    /// Consensus has installed the snapshot: delete the previous state.
+    pub(crate) fn installed<P: Payload>(&mut self, position: Position, round: &mut Round<'_, P>) {
+        if let Stage::Complete(source) = &self.stage
+            && source.manifest.position == position
+        {
+            let (from, export, last) = (source.from, source.export, position.index);
+            self.followed = Some(Followed { from, export, durable: last, told: last, told_at: round.now });
+            self.stage = Stage::Idle;
+            round.out.extend(self.setbacks.lost.first().map(|name| Effect::SnapshotStuck { name, position }));
+            (self.offer, self.setbacks) = (None, Setbacks::NONE);
+            self.clear(round);
+        }
+    }
+
+    /// Consensus doesn't need the snapshot: delete the import.
+    pub(crate) fn unneeded<P: Payload>(&mut self, position: Position, round: &mut Round<'_, P>) {
+        if matches!(&self.stage, Stage::Complete(source) if source.manifest.position == position) {
+            self.abandon(round);
+            (self.offer, self.setbacks) = (None, Setbacks::NONE);
+            self.clear(round);
+        }
+    }
+
+    /// Handles a block missing at all reachable peers, including the leader.
+    ///
+    /// The import goes on without the block. The row stays only if the block is lost for certain: an earlier snapshot
+    /// missed the same row, and no member is away.
+    pub(crate) fn nobody_has<P: Payload>(&mut self, name: Multihash, round: &mut Round<'_, P>) {
+        let Stage::Pulling(pull) = &mut self.stage else { return };
+        let Some(filling) = pull.chunks.iter_mut().find(|filling| filling.missing.contains(&name)) else { return };
+        let Some(row) = filling.chunk.rows.iter().find(|row| row.named.name == name) else { return };
+        let is_again = self.setbacks.lost.missed(row);
+        let Manifest { position, membership, .. } = &pull.source.manifest;
+        if self.setbacks.lost.first() == Some(name) {
+            round.out.push(Effect::SnapshotStuck { name, position: *position });
+        }
+        filling.missing.remove(&name);
+        round.fetches.unwant(name, Purpose::Snapshot);
+        let is_away = |node| node != round.view.me() && !round.view.is_connected(node);
+        if !is_again || membership.members().any(|(node, _)| is_away(node)) {
+            filling.chunk.rows.retain(|row| row.named.name != name);
+            filling.begun -= 1;
+            round.ledger.release(name, Holder::Transfer);
+            pull.has_gaps = true;
+        }
+        self.advance(round);
+    }
+
+    pub(crate) fn tick<P: Payload>(&mut self, round: &mut Round<'_, P>) {
+        if let Some(followed) = &mut self.followed
+            && followed.told < followed.durable
+            && followed.told_at.saturating_add(round.config.retry_ticks) <= round.now
+        {
+            (followed.told, followed.told_at) = (followed.durable, round.now);
+            let needed = ExportNeeded { export: followed.export, after: followed.durable };
+            round.out.push(Effect::Send { to: followed.from, message: Message::ExportNeeded(needed) });
+        }
+        let patience = round.config.fetch_ticks_max;
+        match &mut self.stage {
+            Stage::Asking { asked_at, .. } if asked_at.saturating_add(patience) <= round.now => self.ask(round),
+            Stage::Resting { until } if *until <= round.now => self.ask(round),
+            Stage::Pulling(pull) => {
+                let patience = self.setbacks.chunk_patience(round.config);
+                if matches!(pull.names, Names::Asked { at } if at.saturating_add(patience) <= round.now) {
+                    // On a slow line, the chunk may wait behind a long block, which a new beginning would discard.
+                    let awaits_blocks = pull.chunks.iter().any(|filling| !filling.missing.is_empty());
+                    if CHUNK_QUESTIONS_MAX <= pull.questions && !awaits_blocks {
+                        self.setbacks.silences = self.setbacks.silences.saturating_add(1);
+                        return self.ask(round);
+                    }
+                    pull.names = Names::Next;
+                }
+                self.advance(round);
+                self.watch_room(round);
+            }
+            Stage::Idle | Stage::Asking { .. } | Stage::Resting { .. } | Stage::Sealing(_) | Stage::Complete(_) => {}
+        }
+    }
+
+    /// Begins again after a pause if payloads find no room: a newer snapshot may name fewer blocks.
+    fn watch_room<P: Payload>(&mut self, round: &mut Round<'_, P>) {
+        let Stage::Pulling(pull) = &self.stage else { return };
+        if !round.lacks_room || pull.chunks.iter().all(|chunk| chunk.missing.is_empty()) {
+            return;
+        }
+        let Source { from, export, manifest } = &pull.source;
+        let (waited, pause) = (round.now.saturating_sub(pull.moved_at), self.setbacks.pause(manifest, round.config));
+        if pause <= waited {
+            if core::mem::take(&mut self.setbacks.has_shed) {
+                self.setbacks.unfit_bytes = Some(manifest.bytes);
+            }
+            self.setbacks.pauses = self.setbacks.pauses.saturating_add(1);
+            self.ask(round);
+        } else if waited == pause / 2 && self.setbacks.unfit_bytes.is_some() {
+            // A peer has few exports, and other members need their turn.
+            round.out.push(Effect::Send { to: *from, message: Message::ExportClosed(*export) });
+        }
+    }
+
+    pub(crate) const fn unfit_bytes(&self) -> Option<u64> {
+        self.setbacks.unfit_bytes
+    }
+
+    pub(crate) const fn is_idle(&self) -> bool {
+        matches!(self.stage, Stage::Idle)
+    }
+
+    fn clear<P: Payload>(&mut self, round: &mut Round<'_, P>) {
+        self.snapshot_blocks = 0;
+        self.leftovers = Leftovers::None;
+        round.out.push(Effect::ClearImport);
+    }
+
+    /// Asks the current leader for a snapshot, starting from the first name.
+    fn ask<P: Payload>(&mut self, round: &mut Round<'_, P>) {
+        self.abandon(round);
+        let Some((from, least)) = self.offer else { return };
+        let counter = round.tickets.draw();
+        let wanted = SnapshotWanted { ticket: round.tickets.remote(counter), least };
+        round.out.push(Effect::Send { to: from, message: Message::SnapshotWanted(wanted) });
+        self.leftovers = Leftovers::Possible;
+        self.stage = Stage::Asking { from, counter, asked_at: round.now };
+    }
+
+    /// Gives up the import, with its leases and fetches, and closes the peer's export.
+    fn abandon<P: Payload>(&mut self, round: &mut Round<'_, P>) {
+        let source = match core::mem::replace(&mut self.stage, Stage::Idle) {
+            Stage::Idle | Stage::Asking { .. } | Stage::Resting { .. } => return,
+            Stage::Sealing(source) | Stage::Complete(source) => source,
+            Stage::Pulling(pull) => {
+                let Pull { source, chunks, .. } = *pull;
+                for filling in &chunks {
+                    release(filling, round.ledger);
+                    filling.missing.iter().for_each(|name| round.fetches.unwant(*name, Purpose::Snapshot));
+                }
+                source
+            }
+        };
+        round.out.push(Effect::Send { to: source.from, message: Message::ExportClosed(source.export) });
+    }
+
+    /// Starts all possible steps: requests names, examines rows, and passes a complete chunk on.
+    fn advance<P: Payload>(&mut self, round: &mut Round<'_, P>) {
+        let Stage::Pulling(pull) = &mut self.stage else { return };
+        while let (Some(shedding), Some(filling)) = (&mut pull.shedding, pull.chunks.front()) {
+            match shedding.compare(
+                &filling.chunk,
+                (round.config, round.is_dispensable),
+                (round.ledger, round.reclamation, round.out),
+            ) {
+                Need::Store => break,
+                Need::NextChunk => drop(pull.chunks.pop_front()),
+                Need::Nothing => {
+                    self.setbacks.has_shed = true;
+                    return self.ask(round);
+                }
+            }
+        }
+        if pull.names == Names::Next && pull.chunks.len() < CHUNKS_AHEAD {
+            pull.names = Names::Asked { at: round.now };
+            pull.told_at = round.now;
+            pull.questions = pull.questions.saturating_add(1);
+            let wanted = ChunkWanted { export: pull.source.export, after: pull.after };
+            round.out.push(Effect::Send { to: pull.source.from, message: Message::ChunkWanted(wanted) });
+        }
+        if pull.shedding.is_some() {
+            return;
+        }
+        let mut missing: usize = pull.chunks.iter().map(|filling| filling.missing.len()).sum();
+        for filling in &mut pull.chunks {
+            while missing < round.config.snapshot_names_max
+                && let Some(row) = filling.chunk.rows.get(filling.begun)
+            {
+                filling.begun += 1;
+                let name = row.named.name;
+                round.ledger.lease(name, Holder::Transfer);
+                if !(round.is_left_out)(&row.bond) && round.ledger.presence(name) != Presence::Durable {
+                    filling.missing.insert(name);
+                    missing += 1;
+                    round.fetches.want(row.named, Purpose::Snapshot);
+                    round.ledger.stat(name, round.out);
+                }
+            }
+        }
+        if let Some(filling) = pull.chunks.front_mut()
+            && filling.handed == Handed::NotYet
+            && filling.begun == filling.chunk.rows.len()
+            && filling.missing.is_empty()
+        {
+            filling.handed = Handed::Over;
+            round.out.push(Effect::ImportChunk { chunk: filling.chunk.clone() });
+        }
+    }
+}
+
+fn release<P: Payload>(filling: &Filling, ledger: &mut Ledger<P>) {
+    for row in filling.chunk.rows.iter().take(filling.begun) {
+        ledger.release(row.named.name, Holder::Transfer);
+    }
+}
+
+/// Whether the names are ascending, starting after the cursor.
+fn is_in_order(chunk: &Chunk) -> bool {
+    let names = || chunk.after.iter().chain(chunk.rows.iter().map(|row| &row.named.name));
+    names().zip(names().skip(1)).all(|(name, next)| name < next)
+        && (chunk.rest == Rest::Nothing || !chunk.rows.is_empty())
+}
+
+/// The maximum number of chunks in memory: the first is being completed, the second has begun.
+const CHUNKS_AHEAD: usize = 2;
+
+/// The number of unanswered requests for a chunk before the import asks for a new snapshot.
+const CHUNK_QUESTIONS_MAX: u32 = 4;
