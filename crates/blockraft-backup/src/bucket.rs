@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use blockraft_objects::ErrorKind;
-use blockraft_packs::layout::{CLUSTER_MARKER, HOLDERS, MANIFESTS, MOVE_NOTICE, POINTS, list, read};
-use blockraft_packs::manifest;
+use blockraft_node_core::packs::layout::{CLUSTER_MARKER, HOLDERS, MANIFESTS, MOVE_NOTICE, POINTS, list, read};
+use blockraft_node_core::packs::manifest;
 use futures::StreamExt;
 
 use crate::error::BackupError;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use blockraft_blocks::Multihash;
 use blockraft_catalog::CatalogState;
 use blockraft_catalog::dump::DumpPage;
-use blockraft_packs::manifest::{self, Backup};
+use blockraft_node_core::packs::manifest::{self, Backup};
 use blockraft_types::Position;
 use futures::{StreamExt, TryStreamExt, stream};
 use tokio::sync::mpsc;

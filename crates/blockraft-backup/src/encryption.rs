@@ -5,7 +5,7 @@
 
 use blockraft_objects::ObjectStore;
 use blockraft_objects_age::{EncryptedObjects, EncryptionKey, SUFFIX};
-use blockraft_packs::layout::{CATALOGS, CLUSTER_MARKER, INDEXES, MANIFESTS, PACKS, read};
+use blockraft_node_core::packs::layout::{CATALOGS, CLUSTER_MARKER, INDEXES, MANIFESTS, PACKS, read};
 use futures::TryStreamExt;
 
 use crate::error::BackupError;

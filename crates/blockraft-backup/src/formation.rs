@@ -11,7 +11,7 @@
 
 use blockraft_catalog::Reserved;
 use blockraft_catalog::dump::DumpPage;
-use blockraft_packs::manifest::Backup;
+use blockraft_node_core::packs::manifest::Backup;
 
 use crate::lineage;
 

@@ -7,9 +7,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_objects::ObjectStore;
-use blockraft_packs::forks::{ADOPTIONS, FORKS, epoch_of, origins, parse_fork};
-use blockraft_packs::layout::{MANIFESTS, POINTS, list};
-use blockraft_packs::manifest;
+use blockraft_node_core::packs::forks::{ADOPTIONS, FORKS, epoch_of, origins, parse_fork};
+use blockraft_node_core::packs::layout::{MANIFESTS, POINTS, list};
+use blockraft_node_core::packs::manifest;
 
 use crate::error::BackupError;
 

@@ -11,9 +11,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
-use blockraft_packs::chunk;
-use blockraft_packs::layout::{CATALOGS, MANIFESTS, POINTS, list};
-use blockraft_packs::manifest::{self, Backup};
+use blockraft_node_core::packs::chunk;
+use blockraft_node_core::packs::layout::{CATALOGS, MANIFESTS, POINTS, list};
+use blockraft_node_core::packs::manifest::{self, Backup};
 use blockraft_types::{LogIndex, Position};
 use futures::TryStreamExt;
 

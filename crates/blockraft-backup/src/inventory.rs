@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use blockraft_objects::ObjectStore;
-use blockraft_packs::index::Index;
-use blockraft_packs::layout::{INDEXES, PACKS, PackId, Unreadable, list, read};
-use blockraft_packs::pack::scan;
+use blockraft_node_core::packs::index::Index;
+use blockraft_node_core::packs::layout::{INDEXES, PACKS, PackId, Unreadable, list, read};
+use blockraft_node_core::packs::pack::scan;
 use futures::{StreamExt, TryStreamExt, stream};
 
 use crate::entries::{Entries, Entry, Order, Sorter};

@@ -81,7 +81,7 @@ mod swarm_keys;
 mod verify;
 
 pub use blockraft_objects_age::EncryptionKey;
-pub use blockraft_packs::manifest::Backup;
+pub use blockraft_node_core::packs::manifest::Backup;
 pub use create::Created;
 pub use error::{BackupError, Cause};
 pub use formation::FORMATION_REFERENCE;

@@ -6,7 +6,7 @@
 
 use blockraft_catalog::Reserved;
 use blockraft_catalog::dump::DumpPage;
-use blockraft_packs::manifest::Backup;
+use blockraft_node_core::packs::manifest::Backup;
 use blockraft_types::Position;
 
 /// The ancestors whose references are on this page.

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use blockraft_objects::{ErrorKind, ObjectError, ObjectStore};
-use blockraft_packs::layout::{list, read};
+use blockraft_node_core::packs::layout::{list, read};
 use bytes::Bytes;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, MissedTickBehavior, interval_at};

@@ -8,7 +8,7 @@ use async_trait::async_trait;
 use blockraft_blocks::{Block, Multihash, PutOutcome};
 use blockraft_files::{AccessError, BlockAccess};
 use blockraft_objects::ObjectError;
-use blockraft_packs::layout::{PackId, read};
+use blockraft_node_core::packs::layout::{PackId, read};
 use bytes::Bytes;
 use futures::future::{BoxFuture, Shared};
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};

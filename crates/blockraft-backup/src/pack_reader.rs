@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use blockraft_blocks::Block;
-use blockraft_packs::layout::read;
+use blockraft_node_core::packs::layout::read;
 use futures::stream::BoxStream;
 use futures::{StreamExt, stream};
 

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use blockraft_blocks::Block;
 use blockraft_objects::ObjectStore;
-use blockraft_packs::layout::{PackId, read};
-use blockraft_packs::pack::OpenPack;
+use blockraft_node_core::packs::layout::{PackId, read};
+use blockraft_node_core::packs::pack::OpenPack;
 use tokio::task::JoinSet;
 
 use crate::error::BackupError;

@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use blockraft_objects_age::SUFFIX;
-use blockraft_packs::layout::{CATALOGS, INDEXES, MANIFESTS, PACKS, PackId, list};
-use blockraft_packs::manifest::{self, Backup};
+use blockraft_node_core::packs::layout::{CATALOGS, INDEXES, MANIFESTS, PACKS, PackId, list};
+use blockraft_node_core::packs::manifest::{self, Backup};
 use futures::TryStreamExt;
 
 use crate::clock::now;

@@ -8,10 +8,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use blockraft_objects::{ErrorKind, ObjectError, ObjectStore};
-use blockraft_packs::index::Index;
-use blockraft_packs::layout::read;
-use blockraft_packs::manifest::Recheck;
-use blockraft_packs::pack::scan;
+use blockraft_node_core::packs::index::Index;
+use blockraft_node_core::packs::layout::read;
+use blockraft_node_core::packs::manifest::Recheck;
+use blockraft_node_core::packs::pack::scan;
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 

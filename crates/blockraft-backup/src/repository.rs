@@ -8,8 +8,8 @@ use std::time::Duration;
 use blockraft_catalog::dump::DumpPage;
 use blockraft_objects::ObjectStore;
 use blockraft_objects_age::{EncryptedObjects, EncryptionKey};
-use blockraft_packs::layout::{MANIFESTS, Unreadable, list, read};
-use blockraft_packs::manifest::{self, Backup};
+use blockraft_node_core::packs::layout::{MANIFESTS, Unreadable, list, read};
+use blockraft_node_core::packs::manifest::{self, Backup};
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt, stream};
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
 use blockraft_files::{AccessError, BlockAccess};
-use blockraft_packs::manifest::Backup;
+use blockraft_node_core::packs::manifest::Backup;
 use futures::TryStreamExt;
 
 use crate::entries::{Order, Sorter};

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use blockraft_packs::manifest::Backup;
+use blockraft_node_core::packs::manifest::Backup;
 
 use crate::error::BackupError;
 use crate::lineage;

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use blockraft_packs::layout::{MANIFESTS, PACKS, list};
-use blockraft_packs::manifest::{self, Backup};
+use blockraft_node_core::packs::layout::{MANIFESTS, PACKS, list};
+use blockraft_node_core::packs::manifest::{self, Backup};
 
 use crate::error::BackupError;
 use crate::intact::Search;

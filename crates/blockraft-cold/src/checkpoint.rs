@@ -12,9 +12,9 @@ mod survey;
 
 use blockraft_catalog::cold::{Backfill, Checkpoint, CheckpointState, ColdChange, HistoryChange, Phase, Stamp};
 use blockraft_objects::ErrorKind;
-use blockraft_packs::chunk;
-use blockraft_packs::layout::CATALOGS;
-use blockraft_packs::manifest::{self, Backup};
+use blockraft_node_core::packs::chunk;
+use blockraft_node_core::packs::layout::CATALOGS;
+use blockraft_node_core::packs::manifest::{self, Backup};
 use bytes::Bytes;
 use tracing::{info, warn};
 

@@ -7,9 +7,9 @@
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::cold::{PackState, Stamp, Tier};
-use blockraft_packs::chunk;
-use blockraft_packs::layout::{CATALOGS, INDEXES, MANIFESTS, MOVE_NOTICE, PACKS, POINTS, PackId};
-use blockraft_packs::manifest::{self, Backup};
+use blockraft_node_core::packs::chunk;
+use blockraft_node_core::packs::layout::{CATALOGS, INDEXES, MANIFESTS, MOVE_NOTICE, PACKS, POINTS, PackId};
+use blockraft_node_core::packs::manifest::{self, Backup};
 
 use crate::error::ColdError;
 use crate::folder::{Folder, checkpoint_id, object_of};

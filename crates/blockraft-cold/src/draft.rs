@@ -2,8 +2,8 @@
 
 use blockraft_catalog::cold::{Placed, Stamp};
 use blockraft_catalog::{CatalogState, RowError};
-use blockraft_packs::chunk;
-use blockraft_packs::manifest::{self, Backup};
+use blockraft_node_core::packs::chunk;
+use blockraft_node_core::packs::manifest::{self, Backup};
 use bytes::Bytes;
 use futures::future::join_all;
 use futures::stream::BoxStream;

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use blockraft_catalog::cold::{CheckpointState, HistoryChange, Point, Stamp, Tier};
-use blockraft_packs::layout::{CATALOGS, MANIFESTS, POINTS};
-use blockraft_packs::manifest;
+use blockraft_node_core::packs::layout::{CATALOGS, MANIFESTS, POINTS};
+use blockraft_node_core::packs::manifest;
 
 use crate::error::{ColdError, Refusals};
 use crate::folder::{Folder, checkpoint_id};

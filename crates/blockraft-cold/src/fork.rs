@@ -12,10 +12,10 @@
 use std::collections::BTreeMap;
 
 use blockraft_catalog::cold::{Epoch, Tier};
-use blockraft_packs::chunk;
-use blockraft_packs::forks::{FORKS, adoption_key, fork_key, origins, parse_fork};
-use blockraft_packs::layout::{CATALOGS, MANIFESTS, POINTS};
-use blockraft_packs::manifest::{self, Backup};
+use blockraft_node_core::packs::chunk;
+use blockraft_node_core::packs::forks::{FORKS, adoption_key, fork_key, origins, parse_fork};
+use blockraft_node_core::packs::layout::{CATALOGS, MANIFESTS, POINTS};
+use blockraft_node_core::packs::manifest::{self, Backup};
 use bytes::Bytes;
 
 use crate::error::ColdError;

@@ -25,9 +25,9 @@ use std::collections::BTreeMap;
 
 use blockraft_catalog::Label;
 use blockraft_catalog::cold::{Epoch, Tier};
-use blockraft_packs::forks::adoption_key;
-use blockraft_packs::layout::{MANIFESTS, POINTS};
-use blockraft_packs::manifest;
+use blockraft_node_core::packs::forks::adoption_key;
+use blockraft_node_core::packs::layout::{MANIFESTS, POINTS};
+use blockraft_node_core::packs::manifest;
 use futures::future::try_join4;
 
 use crate::error::ColdError;

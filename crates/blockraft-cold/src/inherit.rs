@@ -7,8 +7,8 @@
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::cold::{Amount, ColdChange, Offsets, Place, Stamp, Tier};
-use blockraft_packs::index::Index;
-use blockraft_packs::layout::{INDEXES, PACKS, PackId};
+use blockraft_node_core::packs::index::Index;
+use blockraft_node_core::packs::layout::{INDEXES, PACKS, PackId};
 use futures::{StreamExt, TryStreamExt, stream};
 
 use crate::error::ColdError;

@@ -3,7 +3,7 @@
 use core::time::Duration;
 use std::collections::BTreeMap;
 
-use blockraft_packs::layout::{MANIFESTS, POINTS};
+use blockraft_node_core::packs::layout::{MANIFESTS, POINTS};
 
 /// The orphans of the last sweep. Listings have no timestamps, so the delay counts from when this process first saw one.
 #[derive(Debug, Default)]

@@ -16,9 +16,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_objects::ErrorKind;
-use blockraft_packs::chunk;
-use blockraft_packs::layout::{CATALOGS, MANIFESTS, POINTS};
-use blockraft_packs::manifest::{self, Backup, Layer};
+use blockraft_node_core::packs::chunk;
+use blockraft_node_core::packs::layout::{CATALOGS, MANIFESTS, POINTS};
+use blockraft_node_core::packs::manifest::{self, Backup, Layer};
 use tracing::warn;
 
 use crate::error::ColdError;

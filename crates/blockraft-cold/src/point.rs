@@ -40,7 +40,7 @@
 use core::time::Duration;
 
 use blockraft_catalog::cold::{ColdChange, HistoryChange, Stamp};
-use blockraft_packs::manifest::{self, Backup};
+use blockraft_node_core::packs::manifest::{self, Backup};
 use tracing::debug;
 
 use crate::draft::Draft;

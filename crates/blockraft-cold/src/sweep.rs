@@ -13,9 +13,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::cold::{ColdChange, Epoch, Pack, PackState, Place, Stamp, Tier};
-use blockraft_packs::index::Index;
-use blockraft_packs::layout::{CATALOGS, INDEXES, MANIFESTS, PACKS, POINTS, PackId};
-use blockraft_packs::manifest;
+use blockraft_node_core::packs::index::Index;
+use blockraft_node_core::packs::layout::{CATALOGS, INDEXES, MANIFESTS, PACKS, POINTS, PackId};
+use blockraft_node_core::packs::manifest;
 use blockraft_types::LogIndex;
 use tracing::{info, warn};
 

@@ -22,9 +22,9 @@ use std::collections::BTreeSet;
 
 use blockraft_catalog::Label;
 use blockraft_catalog::cold::{ColdChange, Epoch};
-use blockraft_packs::forks::{FORKS, origins, parse_fork};
-use blockraft_packs::layout::{CATALOGS, CLUSTER_MARKER, HOLDERS, MANIFESTS, PACKS, POINTS, PackId};
-use blockraft_packs::manifest;
+use blockraft_node_core::packs::forks::{FORKS, origins, parse_fork};
+use blockraft_node_core::packs::layout::{CATALOGS, CLUSTER_MARKER, HOLDERS, MANIFESTS, PACKS, POINTS, PackId};
+use blockraft_node_core::packs::manifest;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 

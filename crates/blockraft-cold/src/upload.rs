@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use blockraft_blocks::{Block, HashCode, Multihash};
 use blockraft_catalog::cold::{Amount, ColdChange, Offsets, Pack, Stamp, Tier};
-use blockraft_packs::index::Index;
-use blockraft_packs::pack::{BLOCKS_MAX, HEAD_BYTES_MAX, OpenPack};
+use blockraft_node_core::packs::index::Index;
+use blockraft_node_core::packs::pack::{BLOCKS_MAX, HEAD_BYTES_MAX, OpenPack};
 use bytes::Bytes;
 use parking_lot::Mutex;
 

@@ -10,4 +10,5 @@
 //! | [`tiering`] | tiered storage: packing, eviction, cold reads, checkpoints and pack removal |
 //! | [`packs`] | the object formats of tiered storage and backups |
 
+pub mod packs;
 pub mod payloads;

@@ -1,7 +1,7 @@
 //! The operator of a world's bucket, and the faults that strike the bucket at a moment.
 
 use blockraft_catalog::cold::{Phase, Tier};
-use blockraft_packs::layout::MANIFESTS;
+use blockraft_node_core::packs::layout::MANIFESTS;
 
 use crate::bucket::climate::BucketFaults;
 use crate::bucket::operation::Operation;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use blockraft_blocks::MemoryStore;
 use blockraft_files::StoreAccess;
 use blockraft_objects::{MemoryObjects, ObjectStore};
-use blockraft_packs::layout::PackId;
+use blockraft_node_core::packs::layout::PackId;
 use bytes::Bytes;
 
 use crate::tests::cluster::{Cluster, copy_of, objects, repository, restored};

@@ -4,7 +4,7 @@ use blockraft_blocks::{HashCode, Multihash};
 use blockraft_files::{HashOnly, import};
 use blockraft_files::dag::car::CarOptions;
 use blockraft_objects::{MemoryObjects, ObjectStore};
-use blockraft_packs::manifest;
+use blockraft_node_core::packs::manifest;
 
 use crate::tests::cluster::{Cluster, copy_of, objects, repository};
 use crate::{BackupError, Retention};

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use blockraft_objects::{MemoryObjects, ObjectStore};
 use blockraft_objects_age::EncryptionKey;
-use blockraft_packs::layout::PackId;
-use blockraft_packs::manifest::{Backup, Recheck};
+use blockraft_node_core::packs::layout::PackId;
+use blockraft_node_core::packs::manifest::{Backup, Recheck};
 use blockraft_types::Position;
 
 use crate::inventory::Pack;

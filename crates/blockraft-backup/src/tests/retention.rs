@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use blockraft_objects::{MemoryObjects, ObjectStore};
-use blockraft_packs::manifest;
+use blockraft_node_core::packs::manifest;
 use blockraft_types::{LogIndex, Position, Term};
 
 use crate::tests::cluster::{Cluster, repository};

@@ -135,7 +135,7 @@ async fn a_backup_of_a_cluster_that_went_back_is_neither_pruned_nor_passed_over(
     let store = MemoryObjects::new();
     let mut further = repository(&store).create(&mut Cluster::with(0..9)).await.unwrap().backup;
     further.time -= 60;
-    store.put(&blockraft_packs::manifest::key(&further.id), further.encode()).await.unwrap();
+    store.put(&blockraft_node_core::packs::manifest::key(&further.id), further.encode()).await.unwrap();
     repository(&store).create(&mut Cluster::with([20])).await.unwrap();
     assert_eq!(repository(&store).prune(&Retention::default().keep_last(1)).await.unwrap().kept, 2);
     assert!(matches!(repository(&store).find(None).await, Err(BackupError::Ambiguous)));
@@ -157,7 +157,7 @@ async fn a_new_formation_neither_prunes_nor_hides_the_backups_before_it() {
             cluster.put([time]);
             let mut backup = repository(&store).create(&mut cluster).await.unwrap().backup;
             (backup.time, backup.formation) = (time.into(), formation);
-            store.put(&blockraft_packs::manifest::key(&backup.id), backup.encode()).await.unwrap();
+            store.put(&blockraft_node_core::packs::manifest::key(&backup.id), backup.encode()).await.unwrap();
             ids.push(backup.id);
         }
         assert_eq!(repository(&store).prune(&Retention::default().keep_last(1)).await.unwrap().removed, ids[1..2]);

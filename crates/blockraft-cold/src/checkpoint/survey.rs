@@ -18,8 +18,8 @@ use core::time::Duration;
 
 use blockraft_catalog::audit::AUDIT_ROUND;
 use blockraft_catalog::cold::{Checkpoint, Stamp};
-use blockraft_packs::layout::{MANIFESTS, POINTS};
-use blockraft_packs::manifest::{self, Backup};
+use blockraft_node_core::packs::layout::{MANIFESTS, POINTS};
+use blockraft_node_core::packs::manifest::{self, Backup};
 use blockraft_types::Position;
 use tracing::warn;
 

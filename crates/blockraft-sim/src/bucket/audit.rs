@@ -6,9 +6,9 @@ use blockraft_blocks::Multihash;
 use blockraft_catalog::cold::{Merge, MergeStep, Pack, Stamp, Tier};
 use blockraft_catalog::dump::DumpPage;
 use blockraft_cold::{Rows, checkpoint_id, pack_key};
-use blockraft_packs::chunk;
-use blockraft_packs::layout::{CATALOGS, INDEXES, MANIFESTS, PACKS, POINTS};
-use blockraft_packs::manifest::{self, Backup, Layer};
+use blockraft_node_core::packs::chunk;
+use blockraft_node_core::packs::layout::{CATALOGS, INDEXES, MANIFESTS, PACKS, POINTS};
+use blockraft_node_core::packs::manifest::{self, Backup, Layer};
 use blockraft_types::LogIndex;
 
 use crate::bucket::objects::{Object, Objects};

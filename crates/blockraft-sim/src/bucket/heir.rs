@@ -16,9 +16,9 @@ use blockraft_catalog::{
 };
 use blockraft_cold::{ColdError, ColdPolicy, Folder, Hearing, Host, Rows, checkpoint_id, inherit, pack_key};
 use blockraft_objects::{MemoryObjects, ObjectStore};
-use blockraft_packs::index::Index;
-use blockraft_packs::layout::{CLUSTER_MARKER, HOLDERS, INDEXES, PACKS};
-use blockraft_packs::manifest::{self, Backup};
+use blockraft_node_core::packs::index::Index;
+use blockraft_node_core::packs::layout::{CLUSTER_MARKER, HOLDERS, INDEXES, PACKS};
+use blockraft_node_core::packs::manifest::{self, Backup};
 use blockraft_types::{BodyDigest, Entry, EntryHead, EntryKind, Position};
 use bytes::Bytes;
 use futures::future::ready;

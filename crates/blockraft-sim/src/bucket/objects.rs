@@ -8,7 +8,7 @@ use std::ops::{Bound, Range};
 
 use blockraft_blocks::Multihash;
 use blockraft_objects::{ErrorKind, ObjectError, ObjectInfo};
-use blockraft_packs::pack::scan;
+use blockraft_node_core::packs::pack::scan;
 use bytes::Bytes;
 
 use crate::call::Author;

@@ -8,8 +8,8 @@ use blockraft_types::Position;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::chunk;
-use crate::layout::{MANIFESTS, POINTS, Unreadable};
+use crate::packs::chunk;
+use crate::packs::layout::{MANIFESTS, POINTS, Unreadable};
 
 /// One state of a cluster in a repository.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

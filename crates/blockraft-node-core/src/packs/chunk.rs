@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use crate::layout::CATALOGS;
+use crate::packs::layout::CATALOGS;
 
 /// A page behind its length. Pages are far shorter than 4 GiB.
 #[must_use]
@@ -25,7 +25,7 @@ pub fn key(id: &str, number: usize) -> String {
     format!("{CATALOGS}/{id}.{number}")
 }
 
-/// The full key for a name in [`CATALOGS`]. Pass this function to [`list`](crate::layout::list).
+/// The full key for a name in [`CATALOGS`]. Pass this function to [`list`](crate::packs::layout::list).
 #[must_use]
 pub fn listed_key(name: &str) -> Option<String> {
     Some(format!("{CATALOGS}/{name}"))

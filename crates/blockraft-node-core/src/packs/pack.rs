@@ -7,7 +7,7 @@ use blockraft_files::dag::car::CarEncoder;
 use bytes::Bytes;
 use unsigned_varint::decode;
 
-use crate::index::Index;
+use crate::packs::index::Index;
 
 /// A pack that takes more blocks.
 pub struct OpenPack {

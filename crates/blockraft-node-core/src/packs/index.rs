@@ -4,7 +4,7 @@ use blockraft_blocks::{HashCode, Multihash};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::layout::Unreadable;
+use crate::packs::layout::Unreadable;
 
 /// The sound blocks of a pack.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::manifest;
+use crate::packs::manifest;
 
 /// The key of the notice that `epoch` continues the state `id`.
 #[must_use]
