@@ -10,5 +10,6 @@
 //! | [`tiering`] | tiered storage: packing, eviction, cold reads, checkpoints and pack removal |
 //! | [`packs`] | the object formats of tiered storage and backups |
 
+pub mod keeper;
 pub mod packs;
 pub mod payloads;

@@ -1,7 +1,7 @@
 //! The end of a healed world: the keeper has to finish its work, and the catalogs have to pass production's audit.
 
 use blockraft_catalog::{Command, GradualPin, GraphCommand, OwnerChange, OwnerUpdate, PinId, PinPhase, RequestCommand};
-use blockraft_keeper::Rows;
+use blockraft_node_core::keeper::Rows;
 use blockraft_types::LogIndex;
 
 use crate::law::{Breach, Law, demand};

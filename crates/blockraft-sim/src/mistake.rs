@@ -39,7 +39,7 @@ pub(crate) const LISTED_IN: [(fn(Option<&str>), &[&str]); 12] = [
     (blockraft_driver::planted::choose, blockraft_driver::planted::ALL),
     (blockraft_node_core::payloads::planted::choose, blockraft_node_core::payloads::planted::ALL),
     (blockraft_protocol::health::planted::choose, blockraft_protocol::health::planted::ALL),
-    (blockraft_keeper::planted::choose, blockraft_keeper::planted::ALL),
+    (blockraft_node_core::keeper::planted::choose, blockraft_node_core::keeper::planted::ALL),
     (blockraft_member::planted::choose, blockraft_member::planted::ALL),
     (blockraft_node::planted::choose, blockraft_node::planted::ALL),
     (blockraft_peers::planted::choose, blockraft_peers::planted::ALL),

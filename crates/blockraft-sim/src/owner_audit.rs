@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use blockraft_catalog::{Label, ListedPin, Owner, PinPhase, PinQuery};
-use blockraft_keeper::Rows;
+use blockraft_node_core::keeper::Rows;
 
 use crate::accounts::pinned;
 use crate::law::{Law, Verdict, demand};

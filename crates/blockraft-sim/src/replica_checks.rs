@@ -9,7 +9,7 @@ use blockraft_catalog::{AnyOutcome, CatalogState, GraphOutcome, Settled};
 use blockraft_driver::status::DriverStatus;
 use blockraft_node_core::payloads::Status;
 use blockraft_node_core::payloads::message::{self, Message};
-use blockraft_keeper::Rows;
+use blockraft_node_core::keeper::Rows;
 use blockraft_member::inline_pending::InlinePending;
 use blockraft_types::{Entry, EntryKind, LogIndex, Position, Term};
 

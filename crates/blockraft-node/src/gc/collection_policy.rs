@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::collections::VecDeque;
 
 use blockraft_catalog::PinId;
-use blockraft_keeper::Guard;
+use blockraft_node_core::keeper::Guard;
 use blockraft_member::ages::Ages;
 use blockraft_member::freshness::Moment;
 use blockraft_types::LogIndex;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use blockraft_blocks::Multihash;
 use blockraft_catalog::{CatalogReader, PinId, PinMode};
 use blockraft_input::shell::ShellCommand;
-use blockraft_keeper::KeeperError;
+use blockraft_node_core::keeper::KeeperError;
 use blockraft_member::consistency::Consistency;
 
 use crate::answer::Answer;

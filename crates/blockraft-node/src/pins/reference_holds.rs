@@ -13,7 +13,7 @@ use blockraft_blocks::{Cid, Codec, Multihash};
 use blockraft_catalog::{
     CatalogReader, Label, LifetimeCommand, NewPin, Notes, PinId, PinMode, PinPhase, RequestCommand, Reserved, RowError,
 };
-use blockraft_keeper::Rows;
+use blockraft_node_core::keeper::Rows;
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::{Obstacle, WriteError};
 use blockraft_types::NodeId;

@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use blockraft_catalog::{GraphOutcome, PinId, PinMode, PinRoot, PinUpdate, RequestCommand};
-use blockraft_keeper::finish_replacement;
+use blockraft_node_core::keeper::finish_replacement;
 use blockraft_member::consistency::Consistency;
 use blockraft_member::write_error::WriteError;
 use futures::future::BoxFuture;

@@ -12,7 +12,7 @@ use blockraft_catalog::{
     Author, GradualPin, GraphOutcome, Label, Owner, PinMode, PinModes, PinNames, PinPhase, PinRoot, PinSelection,
     RequestCommand, Retention, RowError,
 };
-use blockraft_keeper::Rows;
+use blockraft_node_core::keeper::Rows;
 use blockraft_member::write_error::WriteError;
 use blockraft_types::{Position, Turn};
 use blockraft_protocol::client::PinOptions;

@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use blockraft_keeper::Rows;
+use blockraft_node_core::keeper::Rows;
 use blockraft_node::Node;
 use blockraft_node::simulation::Process;
 use tokio::time::sleep;

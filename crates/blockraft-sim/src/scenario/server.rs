@@ -10,7 +10,7 @@ use std::sync::{Arc, OnceLock};
 
 use blockraft_blocks::{Block, HashCode, MemoryStore};
 use blockraft_catalog::{MemoryTable, SessionLimits};
-use blockraft_keeper::Rows;
+use blockraft_node_core::keeper::Rows;
 use blockraft_log::MemoryDisk;
 use blockraft_node::simulation::{self, Process};
 use blockraft_node::start::start_inspected;

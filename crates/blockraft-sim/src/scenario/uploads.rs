@@ -3,7 +3,7 @@
 use core::time::Duration;
 use std::rc::Rc;
 
-use blockraft_keeper::Rows;
+use blockraft_node_core::keeper::Rows;
 use blockraft_node::simulation::Task;
 use blockraft_node::{Node, OwnerUpdate, UploadKind};
 use futures::FutureExt;

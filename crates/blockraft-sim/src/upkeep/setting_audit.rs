@@ -3,7 +3,7 @@
 use blockraft_blocks::Cid;
 use blockraft_catalog::Target;
 use blockraft_catalog::settings_records::{Head, SETTINGS, Stored};
-use blockraft_keeper::Rows;
+use blockraft_node_core::keeper::Rows;
 
 use crate::law::{Law, Verdict, demand};
 use crate::upkeep::library::Library;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_catalog::{GraphCommand, Label, Links, Notes, Owner, OwnerUpdate, PinId, PinRoot, Vertex};
-use blockraft_keeper::{Guard, KeeperError, Replica, Rows};
+use blockraft_node_core::keeper::{Guard, KeeperError, Replica, Rows};
 use blockraft_member::consistency::Consistency;
 use blockraft_objects::{ErrorKind, MemoryObjects, ObjectError, ObjectStore};
 use blockraft_protocol::client::PinOptions;

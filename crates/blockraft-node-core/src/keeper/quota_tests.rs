@@ -17,11 +17,11 @@ use blockraft_types::{
 use futures::FutureExt;
 use parking_lot::Mutex;
 
-use crate::chores::{Chore, Memory};
-use crate::doubt::Doubt;
-use crate::expiry::{ClockHost, expire, report};
-use crate::host::{Filled, Host, KeeperError, Replica, Rows};
-use crate::refunds::sweep;
+use crate::keeper::chores::{Chore, Memory};
+use crate::keeper::doubt::Doubt;
+use crate::keeper::expiry::{ClockHost, expire, report};
+use crate::keeper::host::{Filled, Host, KeeperError, Replica, Rows};
+use crate::keeper::refunds::sweep;
 
 /// A member, mostly with the block 1. Each block has as many bytes as its number says.
 pub(crate) struct Member {

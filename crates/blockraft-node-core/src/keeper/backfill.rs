@@ -5,7 +5,7 @@ use core::time::Duration;
 use blockraft_catalog::GraphCommand;
 use tracing::debug;
 
-use crate::host::{Host, KeeperError, Rows, read};
+use crate::keeper::host::{Host, KeeperError, Rows, read};
 
 /// Ends when the index is complete.
 pub(crate) async fn backfill(host: &dyn Host) {
@@ -41,8 +41,8 @@ mod tests {
     use futures::FutureExt;
 
     use super::backfill;
-    use crate::host::Replica;
-    use crate::quota_tests::Member;
+    use crate::keeper::host::Replica;
+    use crate::keeper::quota_tests::Member;
 
     #[test]
     fn the_pins_from_before_an_upgrade_are_indexed() {

@@ -9,9 +9,9 @@ use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::{GradualPin, PinId, PinMode, PinPhase, RowError, Vertex};
 use parking_lot::Mutex;
 
-use crate::host::{KeeperError, Replica, Rows, read};
-use crate::progress::{Progress, is_stuck};
-use crate::scan::page;
+use crate::keeper::host::{KeeperError, Replica, Rows, read};
+use crate::keeper::progress::{Progress, is_stuck};
+use crate::keeper::scan::page;
 
 /// The incomplete pins of a replica. A collection spares the graph of a small pin, and pauses for a large pin.
 ///

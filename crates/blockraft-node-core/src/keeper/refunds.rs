@@ -5,7 +5,7 @@ use core::time::Duration;
 use blockraft_catalog::{GraphCommand, Names, RequestCommand};
 use tracing::debug;
 
-use crate::host::{Host, KeeperError, read};
+use crate::keeper::host::{Host, KeeperError, read};
 
 /// Never ends.
 pub(crate) async fn refund_lost_uploads(host: &dyn Host) {

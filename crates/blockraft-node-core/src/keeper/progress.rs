@@ -5,7 +5,7 @@ use core::time::Duration;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::{GradualPin, Lack, PinId, RowError};
 
-use crate::host::Rows;
+use crate::keeper::host::Rows;
 
 /// The counts of a pin, and the time of their last change.
 #[derive(Clone, Copy, Debug, Default)]

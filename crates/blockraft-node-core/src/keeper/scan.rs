@@ -3,7 +3,7 @@
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::{GradualPin, ListedPin, PinCursor, PinId, RowError};
 
-use crate::host::{KeeperError, Replica, Rows, read};
+use crate::keeper::host::{KeeperError, Replica, Rows, read};
 
 #[derive(Debug, Default)]
 pub(crate) struct Scan {

@@ -10,12 +10,12 @@ use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use tracing::{debug, warn};
 
-use crate::agenda::Agenda;
-use crate::backfill::backfill;
-use crate::chores::{Chore, Next};
-use crate::host::{Host, KeeperError, read};
-use crate::refunds::refund_lost_uploads;
-use crate::scan::{Pins, Scan};
+use crate::keeper::agenda::Agenda;
+use crate::keeper::backfill::backfill;
+use crate::keeper::chores::{Chore, Next};
+use crate::keeper::host::{Host, KeeperError, read};
+use crate::keeper::refunds::refund_lost_uploads;
+use crate::keeper::scan::{Pins, Scan};
 
 /// The chores of a leader. Never ends: drop the future when the member no longer leads.
 ///

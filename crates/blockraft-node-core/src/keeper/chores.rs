@@ -6,8 +6,8 @@ use std::sync::Arc;
 use blockraft_catalog::{GradualPin, GraphCommand, GraphOutcome, Label, PinId, PinPhase, PinRoot, RequestCommand};
 use tracing::info;
 
-use crate::host::{Filled, Host, KeeperError, Rows, read};
-use crate::progress::{Progress, is_stuck};
+use crate::keeper::host::{Filled, Host, KeeperError, Rows, read};
+use crate::keeper::progress::{Progress, is_stuck};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Chore {

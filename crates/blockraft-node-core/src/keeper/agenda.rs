@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use blockraft_catalog::PinId;
 
-use crate::chores::{Memory, Next};
+use crate::keeper::chores::{Memory, Next};
 
 #[derive(Debug, Default)]
 pub(crate) struct Agenda {

@@ -15,8 +15,8 @@ use blockraft_types::{Membership, NodeId, Position};
 use futures::future::join_all;
 use tracing::debug;
 
-use crate::doubt::Doubt;
-use crate::host::{Host, KeeperError, Rows, read};
+use crate::keeper::doubt::Doubt;
+use crate::keeper::host::{Host, KeeperError, Rows, read};
 
 /// A running member with a wall clock, which may be wrong.
 #[async_trait]
