@@ -157,7 +157,7 @@ pub use answer::{Answer, Count, ListPage, Written};
 pub use blockraft_blocks::error_kind::ErrorKind;
 pub use blockraft_catalog::{ClusterVersion, DeleteOutcome, Outcome, PutOutcome, Row};
 pub use blockraft_catalog::{Owner, OwnerRecord, OwnerUpdate};
-pub use blockraft_cold::ColdPolicy;
+pub use blockraft_node_core::tiering::ColdPolicy;
 pub use blockraft_driver::{InForce, RaftConfig, RaftConfigError, RaftStats, Standing, StopReason};
 pub use blockraft_node_core::payloads::status::StoreStatus;
 pub use blockraft_node_core::payloads::{Debt, Reserve};

@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicU64;
 
 use blockraft_blocks::{BlockStore, VouchedBlock};
 use blockraft_catalog::{CatalogReader, SessionLimits, SnapshotImporter, Table};
-use blockraft_cold::Rows;
+use blockraft_node_core::tiering::Rows;
 use blockraft_driver::high_water::HighWaterMarks;
 use blockraft_driver::{DriverConfig, DriverParts, TimedLog};
 use blockraft_node_core::payloads::{Input, Status};

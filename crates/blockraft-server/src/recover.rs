@@ -15,7 +15,7 @@ use blockraft_blocks_segment::{Options as SegmentOptions, SegmentStore};
 use blockraft_catalog::Catalog;
 use blockraft_catalog::cold::Tier;
 use blockraft_catalog_rocksdb::{RocksTable, RocksTableOptions};
-use blockraft_cold::Folder;
+use blockraft_node_core::tiering::Folder;
 use blockraft_driver::Remnant;
 use blockraft_driver::forced_recovery::Plan;
 use blockraft_log::{Cause, LogState, LogStore};

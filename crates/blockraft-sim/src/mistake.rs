@@ -34,7 +34,7 @@ impl Planted {
 pub(crate) const LISTED_IN: [(fn(Option<&str>), &[&str]); 12] = [
     (blockraft_blocks::planted::choose, blockraft_blocks::planted::ALL),
     (blockraft_catalog::planted::choose, blockraft_catalog::planted::ALL),
-    (blockraft_cold::planted::choose, blockraft_cold::planted::ALL),
+    (blockraft_node_core::tiering::planted::choose, blockraft_node_core::tiering::planted::ALL),
     (blockraft_core::planted::choose, blockraft_core::planted::ALL),
     (blockraft_driver::planted::choose, blockraft_driver::planted::ALL),
     (blockraft_node_core::payloads::planted::choose, blockraft_node_core::payloads::planted::ALL),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use blockraft_catalog::cold::{ColdChange, ColdCommand, Pack, Phase, Stamp, Tier};
 use blockraft_catalog::{Label, RowError};
-use blockraft_cold::{ColdError, ColdPolicy, Folder, Rows};
+use blockraft_node_core::tiering::{ColdError, ColdPolicy, Folder, Rows};
 use blockraft_input::shell::ShellCommand;
 use blockraft_member::consistency::Consistency;
 use blockraft_types::NodeId;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use blockraft_catalog::cold::{Pack, Tier};
-use blockraft_cold::{ColdError, ColdPolicy, Folder, Gauge};
+use blockraft_node_core::tiering::{ColdError, ColdPolicy, Folder, Gauge};
 use blockraft_objects::{ErrorKind, ObjectError, ObjectStore};
 use blockraft_types::ClusterId;
 use blockraft_protocol::client::BucketTraffic;

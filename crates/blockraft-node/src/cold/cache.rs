@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Weak};
 
 use blockraft_catalog::cold::{Pack, Stamp};
-use blockraft_cold::{ColdError, Folder};
+use blockraft_node_core::tiering::{ColdError, Folder};
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::{Shared, join_all};

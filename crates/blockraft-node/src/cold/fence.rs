@@ -8,7 +8,7 @@ use std::sync::{Arc, OnceLock, Weak};
 
 use blockraft_catalog::cold::Tier;
 use blockraft_catalog::{AnyCommand, GraphCommand, Request, batch};
-use blockraft_cold::{Gauge, Rows};
+use blockraft_node_core::tiering::{Gauge, Rows};
 use blockraft_log::LogReader;
 use blockraft_member::write_error::{Obstacle, WriteError};
 use blockraft_types::{GroupId, LogIndex};

@@ -9,7 +9,7 @@ use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::{Block, Lookup, Multihash, Page, VouchedBlock};
 use blockraft_catalog::cold::{ColdCommand, Stamp, Tier};
 use blockraft_catalog::{GraphCommand, GraphOutcome, ReferenceChange, RowError};
-use blockraft_cold::{
+use blockraft_node_core::tiering::{
     CheckpointPart, Chores, ColdError, ColdPolicy, Folder, Host, Member, PackSource, Rows, checkpoint_parts,
     increment_parts,
 };

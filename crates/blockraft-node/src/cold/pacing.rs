@@ -5,7 +5,7 @@
 
 use core::time::Duration;
 
-use blockraft_cold::is_draining;
+use blockraft_node_core::tiering::is_draining;
 use tokio::time::{Instant, sleep};
 
 use crate::read::reader::Reader;

@@ -1,7 +1,7 @@
 //! Answers the requests of a backup.
 
 use blockraft_blocks::Multihash;
-use blockraft_cold::ColdError;
+use blockraft_node_core::tiering::ColdError;
 use blockraft_protocol::client::{DumpAnswer, DumpOperation};
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
@@ -86,7 +86,7 @@ impl Node {
         let reader = &self.shared.reader;
         let Some(tier) = reader.rows.tier().ok().and_then(|tier| tier.value) else { return false };
         let Ok(folder) = reader.bucket.folder(&tier).await else { return false };
-        let read = Box::pin(blockraft_cold::read(reader, &reader.rows, &reader.bucket.gauge, name)).await;
+        let read = Box::pin(blockraft_node_core::tiering::read(reader, &reader.rows, &reader.bucket.gauge, name)).await;
         matches!(read, Err(ColdError::Damaged { .. })) && folder.check_marker().await.is_ok()
     }
 }

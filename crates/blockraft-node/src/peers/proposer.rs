@@ -4,7 +4,7 @@ use std::sync::{Arc, Weak};
 
 use blockraft_blocks::Block;
 use blockraft_catalog::ClusterVersion;
-use blockraft_cold::Rows;
+use blockraft_node_core::tiering::Rows;
 use blockraft_driver::forwarding::Route;
 use blockraft_types::frames::node::NotProposed;
 use blockraft_member::decoded::{Decoded, DecodedBodies};

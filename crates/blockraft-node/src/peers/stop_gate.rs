@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use blockraft_catalog::cold::{History, Phase};
 use blockraft_catalog::{AnyCommand, GraphCommand, Request, RequestCommand};
-use blockraft_cold::Rows;
+use blockraft_node_core::tiering::Rows;
 use blockraft_types::{Incarnation, NodeId};
 use parking_lot::Mutex;
 use tokio::time::Instant;

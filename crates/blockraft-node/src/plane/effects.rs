@@ -9,7 +9,7 @@ use std::sync::Arc;
 use blockraft_blocks::store::Lookup;
 use blockraft_blocks::{BlockStore, Multihash, ReadError, VouchedBlock, WriteError};
 use blockraft_catalog::{CatalogReader, Table};
-use blockraft_cold::Gauge;
+use blockraft_node_core::tiering::Gauge;
 use blockraft_node_core::payloads::effect::Space;
 use blockraft_node_core::payloads::input::{PushOutcome, ServeOutcome, StoreFailure};
 use blockraft_node_core::payloads::message::{BulkHeader, Message};

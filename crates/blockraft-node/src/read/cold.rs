@@ -8,7 +8,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Lookup, Multihash};
 use blockraft_catalog::cold::{Pack, Place};
-use blockraft_cold::{Attempt, ColdError, PackSource};
+use blockraft_node_core::tiering::{Attempt, ColdError, PackSource};
 use bytes::Bytes;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until, timeout_at};
@@ -135,7 +135,7 @@ impl Reader {
 
     /// The block from its pack; `None` if the bucket stands still at `end` or later.
     async fn read_packed(&self, name: Multihash, end: Instant) -> Option<Result<Option<Block>, ColdError>> {
-        let read = Box::pin(blockraft_cold::read(self, &self.rows, &self.bucket.gauge, name));
+        let read = Box::pin(blockraft_node_core::tiering::read(self, &self.rows, &self.bucket.gauge, name));
         self.cache.while_moving(end, self.limits.request_timeout, read).await
     }
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::cold::{ColdChange, ColdCommand, Pack, Stamp};
-use blockraft_cold::{ColdError, PackSource, pack_key};
+use blockraft_node_core::tiering::{ColdError, PackSource, pack_key};
 use futures::stream::{self, StreamExt};
 use parking_lot::Mutex;
 use tokio::time::timeout_at;

@@ -9,7 +9,7 @@ use blockraft_backup::{Backup, Lack, OnLack, Patience, Repository};
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::cold::{Amount, Backfill, ColdChange, ColdCommand, Epoch, Offsets, Stamp, Tier};
 use blockraft_catalog::{ClusterVersion, Label, Names, RequestCommand};
-use blockraft_cold::{ColdError, Folder, Hearing, Host, Uploader, inherit};
+use blockraft_node_core::tiering::{ColdError, Folder, Hearing, Host, Uploader, inherit};
 use blockraft_node::BucketOpener;
 use blockraft_objects::ObjectStore;
 use blockraft_types::ClusterId;

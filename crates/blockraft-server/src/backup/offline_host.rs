@@ -11,7 +11,7 @@ use blockraft_catalog::cold::{ColdChange, ColdCommand, Stamp, Tier};
 use blockraft_catalog::{
     AnyCommand, AnyOutcome, BatchBuilder, BatchLimits, Catalog, GraphCommand, GraphOutcome, Request, Table,
 };
-use blockraft_cold::{ColdError, ColdPolicy, Folder, Host, Rows, pack_key};
+use blockraft_node_core::tiering::{ColdError, ColdPolicy, Folder, Host, Rows, pack_key};
 use blockraft_types::{BodyDigest, Entry, EntryHead, EntryKind, Position};
 use parking_lot::Mutex;
 use tokio::task::spawn_blocking;

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context, ensure};
-use blockraft_cold::Folder;
+use blockraft_node_core::tiering::Folder;
 use blockraft_objects::ObjectStore;
 use blockraft_types::ClusterId;
 use bytes::Bytes;

@@ -195,7 +195,7 @@ async fn a_takeover_copies_no_block_shuts_the_original_out_and_moves_only_to_a_c
         ..original.with_bucket()
     };
     let refused = original.restore("first", taking(60)).await.unwrap_err();
-    assert!(matches!(refused.find_cause(), Some(blockraft_cold::ColdError::InUse { .. })), "{refused:?}");
+    assert!(matches!(refused.find_cause(), Some(blockraft_node_core::tiering::ColdError::InUse { .. })), "{refused:?}");
     checkpoint(&living).await;
     stop([living]).await;
 

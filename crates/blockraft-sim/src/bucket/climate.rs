@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use blockraft_cold::ColdPolicy;
+use blockraft_node_core::tiering::ColdPolicy;
 
 use crate::chance::Chance;
 use crate::fault::{Fault, Faults};

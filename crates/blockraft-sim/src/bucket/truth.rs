@@ -9,7 +9,7 @@ use blockraft_catalog::dump::DumpPage;
 use blockraft_catalog::{
     AnyCommand, AnyOutcome, Catalog, GraphCommand, GraphOutcome, MemoryTable, SessionLimits, StepLimits, Table, batch,
 };
-use blockraft_cold::{Folder, Rows};
+use blockraft_node_core::tiering::{Folder, Rows};
 use blockraft_types::{ChainDigest, Entry, LogIndex, Membership};
 
 use crate::bucket::audit::{Audit, content, packs};

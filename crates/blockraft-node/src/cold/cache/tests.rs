@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use blockraft_catalog::batch::{BatchBuilder, BatchLimits};
 use blockraft_catalog::cold::{Amount, ColdChange, ColdCommand, Pack, Stamp};
 use blockraft_catalog::{Catalog, GraphCommand, Label, MemoryTable};
-use blockraft_cold::Folder;
+use blockraft_node_core::tiering::Folder;
 use blockraft_objects::{ErrorKind, ObjectError, ObjectInfo, ObjectStore};
 use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, LogIndex, Position, Term};
 use bytes::Bytes;

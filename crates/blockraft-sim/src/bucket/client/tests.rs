@@ -1,6 +1,6 @@
 //! The negative control for the check of failed reads from the bucket.
 
-use blockraft_cold::ColdError;
+use blockraft_node_core::tiering::ColdError;
 
 use crate::bucket::client::check_failure;
 use crate::catch_up::fair;

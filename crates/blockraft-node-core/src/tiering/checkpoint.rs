@@ -1,0 +1,245 @@
+//! The leader stores checkpoints, and removes old ones. A checkpoint is a backup that shares the cluster's packs.
+//!
+//! A checkpoint retains all packs that were verified before its catalog view, and packs the view's queued blocks, even
+//! those deleted since. Its manifest is written after `CompleteCheckpoint` commits. A damaged pack affects all
+//! checkpoints that share it. Checkpoints and restore points continue however many blocks are lost, but restoring them
+//! then needs `--accept-data-loss`.
+//!
+//! A full checkpoint survives a bucket outage of an hour, but starts over after a failover. Restore points continue
+//! meanwhile if they have an earlier state to build on.
+
+mod survey;
+
+use blockraft_catalog::cold::{Backfill, Checkpoint, CheckpointState, ColdChange, HistoryChange, Phase, Stamp};
+use blockraft_objects::ErrorKind;
+use crate::packs::chunk;
+use crate::packs::layout::CATALOGS;
+use crate::packs::manifest::{self, Backup};
+use bytes::Bytes;
+use tracing::{info, warn};
+
+use crate::tiering::checkpoint::survey::Survey;
+use crate::tiering::draft::Draft;
+use crate::tiering::error::{ColdError, Refusals};
+use crate::tiering::folder::checkpoint_id;
+use crate::tiering::guard::DeleteGuard;
+use crate::tiering::parents::Parents;
+use crate::tiering::point::{self, PointTimer};
+use crate::tiering::work::{IDLE, Pause, Round};
+
+#[derive(Debug, Default)]
+pub(crate) struct Checkpointer {
+    /// The newest checkpoint, and its time, or the earlier time at which this leader saw it: clocks may differ.
+    newest: Option<(Stamp, u64)>,
+    survey: Survey,
+    /// Periodic checkpoints pause while none can be removed, or they would use up the catalog's limit.
+    is_removal_blocked: bool,
+    /// The consecutive checkpoints that each replaced a damaged one.
+    repairs: u32,
+    parents: Parents,
+    points: PointTimer,
+}
+
+impl Checkpointer {
+    pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
+        trust_own_catalog(round)?;
+        if round.tier.history.is_none() {
+            return point::change(round, HistoryChange::Keep).await.map(|_| 0);
+        }
+        let removed = match self.survey.refresh(round, &mut self.parents.chunks).await {
+            Ok(()) => self.remove_old(round).await?.end(),
+            // An old object whose reads keep failing must not stop new restore points.
+            Err(error @ ColdError::Bucket(_)) => {
+                self.survey = Survey::default();
+                Err(error)
+            }
+            Err(error) => return Err(error),
+        };
+        let now = round.host.seconds();
+        self.newest = round.tier.published().next_back().map(|newest| {
+            let known = self.newest.filter(|(begun, _)| *begun == newest.begun);
+            (newest.begun, known.map_or(newest.time, |(_, time)| time).min(now))
+        });
+        let stored = self.store(round, self.newest.map_or(0, |(_, time)| now - time)).await;
+        removed.and(stored)
+    }
+
+    async fn remove_old(&mut self, round: &Round<'_>) -> Result<Refusals, ColdError> {
+        let mut refusals = Refusals::default();
+        let is_old = |it: &&Checkpoint| is_dispensable(round, it) && !self.survey.keeps(round, it.begun);
+        let old: Vec<_> = round.tier.checkpoints.iter().filter(is_old).collect();
+        // Other tasks report an alarm and a shared prefix. The backoff after an error here would delay restore points.
+        self.is_removal_blocked = round.host.rows().is_suspect()?;
+        if old.is_empty() || self.is_removal_blocked {
+            return Ok(refusals);
+        }
+        let guard = round.delete_guard().await;
+        self.is_removal_blocked = guard.is_err();
+        let guard = match guard {
+            Err(ColdError::Shared { .. }) => return Ok(refusals),
+            guard => guard?,
+        };
+        for checkpoint in old {
+            refusals.attempt(remove(round, &guard, checkpoint)).await?;
+        }
+        Ok(refusals)
+    }
+
+    /// Stores a checkpoint or a restore point, if one is due. `age` has the seconds since the newest checkpoint.
+    async fn store(&mut self, round: &Round<'_>, age: u64) -> Result<Pause, ColdError> {
+        if round.tier.backfill != Backfill::Done || round.tier.is_in_doubt {
+            return Ok(IDLE);
+        }
+        self.repairs = if self.survey.damage.is_some() { self.repairs } else { 0 };
+        if let Some(key) = &self.survey.damage {
+            // The successor of a replaced cluster may have removed the state.
+            round.allow_saving().await?;
+            let trouble = format!("{key} is missing or damaged, so the newest saved state is being replaced");
+            round.work.gauge.note(CHORE, Some(trouble));
+            // The request shows in every member's status until a checkpoint succeeds.
+            if round.tier.published().any(|it| round.tier.checkpoint_wanted <= it.begun) {
+                round.change(ColdChange::WantCheckpoint).await?;
+            }
+        }
+        if !self.is_due(round, age) && self.keep_points_up(round).await? {
+            return Ok(IDLE);
+        }
+        let (begun, backup) = self.create(round).await?;
+        if round.tier.history.is_some() {
+            point::share(round, begun, self.parents.checkpoint.insert(backup)).await?;
+        }
+        // If new checkpoints look damaged too, as with delayed listings, full dumps must not run back to back.
+        let pause = IDLE * ((1 << self.repairs) - 1);
+        self.repairs = (self.repairs + 1).min(REPAIR_DOUBLINGS);
+        Ok(pause)
+    }
+
+    /// Stores a restore point, if one is due. False if the point has nothing to build on.
+    async fn keep_points_up(&mut self, round: &Round<'_>) -> Result<bool, ColdError> {
+        if self.points.is_due(round) {
+            trust_own_catalog(round)?;
+            let Some(parent) = self.parents.of_point(round).await? else { return Ok(false) };
+            self.parents.point = Some(point::create(round, &parent).await?);
+        }
+        Ok(true)
+    }
+
+    async fn create(&mut self, round: &Round<'_>) -> Result<(Stamp, Backup), ColdError> {
+        let mut folder = round.folder().await?;
+        let is_full = self.survey.lacks_dump(round) || self.survey.has_old_spare(round);
+        let parent = if is_full { None } else { self.parents.of_checkpoint(round).await? };
+        round.allow_saving().await?;
+        let turn = round.work.queue_turn.lock().await;
+        let begun = round.change(ColdChange::BeginCheckpoint(round.host.seconds())).await?;
+        let (tier, _) = round.tier_now()?;
+        let checkpoint = tier.checkpoints.iter().find(|other| other.begun == begun).ok_or(ColdError::Outdated)?;
+        let mut draft = Draft::take(round, checkpoint.time, parent.as_ref()).await?;
+        drop(turn);
+        while let Some((key, bytes)) = draft.next_chunk(round).await? {
+            self.put_chunk(round, &key, bytes, draft.backup.chunks.len() == 1).await?;
+        }
+        let Draft { backup, through, .. } = draft;
+
+        round.change(ColdChange::CompleteCheckpoint(begun, through)).await?;
+        // A complete checkpoint holds its packs until a newer one is published, so the leader doesn't give this one up.
+        while let Err(error) = folder.put_checked(&manifest::key(&backup.id), backup.encode()).await {
+            pause_after(round, &error).await?;
+            folder = round.folder().await.unwrap_or(folder);
+        }
+        round.change(ColdChange::PublishCheckpoint(begun)).await?;
+        info!(id = backup.id, blocks = backup.blocks, is_full = parent.is_none(), "stored_checkpoint");
+        if 0 < backup.lost_blocks {
+            warn!(id = backup.id, lost = backup.lost_blocks, "checkpoint_lacks_lost_blocks");
+        }
+        Ok((begun, backup))
+    }
+
+    /// Outlasts an outage, and stores the restore points that fall due during a long checkpoint.
+    async fn put_chunk(&mut self, round: &Round<'_>, key: &str, bytes: Bytes, is_first: bool) -> Result<(), ColdError> {
+        let since = round.host.now();
+        loop {
+            let put = async { round.folder().await?.put_checked(key, bytes.clone()).await };
+            match put.await {
+                Ok(()) if is_first => return Ok(()),
+                Ok(()) => break,
+                Err(ColdError::Bucket(error)) if error.kind() == ErrorKind::Refused => return Err(error.into()),
+                Err(error) if round.has_passed(Some(since), round.policy.beat * OUTAGE_BEATS) => return Err(error),
+                Err(error) => pause_after(round, &error).await?,
+            }
+        }
+        let now = round.work.round(&[Phase::Attached])?.ok_or(ColdError::Outdated)?;
+        let failure = self.keep_points_up(&now).await.err();
+        if failure.is_some() || self.survey.damage.is_none() {
+            round.work.gauge.note(CHORE, failure.map(|error| error.to_string()));
+        }
+        Ok(())
+    }
+
+    /// `age` has the seconds since the newest checkpoint.
+    fn is_due(&self, round: &Round<'_>, age: u64) -> bool {
+        let tier = &round.tier;
+        let Some(newest) = tier.published().next_back() else {
+            // A checkpoint holds the log while it packs the queue, which may begin with all blocks of the cluster.
+            let is_short = tier.queued.bytes <= FIRST_PACKS_MAX * round.policy.full_pack_bytes();
+            return Stamp::ZERO < tier.checkpoint_wanted || is_short;
+        };
+        let is_periodic = round.policy.checkpoint_interval.as_secs() <= age
+            && self.survey.has_outdated(round)
+            && !self.is_removal_blocked;
+        is_periodic || newest.begun < tier.checkpoint_wanted || self.survey.lacks_dump(round)
+    }
+}
+
+/// Fails unless this member's catalog may be saved: a copy of a wrong catalog must not become the newest state.
+fn trust_own_catalog(round: &Round<'_>) -> Result<(), ColdError> {
+    if round.member.has_trusted_catalog()? { Ok(()) } else { round.trust_catalog() }
+}
+
+/// Whether the checkpoint was given up, or has enough successors.
+fn is_dispensable(round: &Round<'_>, checkpoint: &Checkpoint) -> bool {
+    let successors = round.tier.published().filter(|other| checkpoint.begun < other.begun).count();
+    match checkpoint.state {
+        CheckpointState::Open | CheckpointState::Dropped => true,
+        CheckpointState::Complete => 0 < successors,
+        CheckpointState::Published => round.policy.checkpoints_kept.clamp(1, KEPT_MAX) <= successors,
+    }
+}
+
+async fn remove(round: &Round<'_>, guard: &DeleteGuard<'_>, checkpoint: &Checkpoint) -> Result<(), ColdError> {
+    round.change(ColdChange::DropCheckpoint(checkpoint.begun)).await?;
+    if round.tier.owns(checkpoint.epoch) {
+        let (folder, id) = (round.folder().await?, checkpoint_id(checkpoint));
+        guard.delete(&manifest::key(&id)).await?;
+        let number = |name: &str| name.strip_prefix(&id)?.strip_prefix('.')?.parse().ok();
+        // Later states may build on a checkpoint that was ever complete.
+        let (tier, _) = round.tier_now()?;
+        let was_open = |other: &Checkpoint| other.begun == checkpoint.begun && other.through == Stamp(u64::MAX);
+        if tier.history.is_none() || tier.checkpoints.iter().any(was_open) {
+            for number in folder.list(CATALOGS, number).await?.into_keys() {
+                guard.delete(&chunk::key(&id, number)).await?;
+            }
+        }
+    }
+    round.change(ColdChange::ForgetCheckpoint(checkpoint.begun)).await.map(drop)
+}
+
+/// Reports a failed request, and waits before its repetition.
+async fn pause_after(round: &Round<'_>, error: &ColdError) -> Result<(), ColdError> {
+    if !round.work.gauge.note(CHORE, Some(error.to_string())) {
+        warn!(chore = CHORE, %error, "bucket_chore_failed");
+    }
+    round.member.sleep(round.policy.beat * IDLE).await;
+    round.tier_now().map(drop)
+}
+
+pub(crate) const CHORE: &str = "storing a checkpoint";
+
+/// How long a checkpoint keeps its view of the catalog in an outage; an hour by default.
+const OUTAGE_BEATS: u32 = 36_000;
+
+/// The longest pause between repairs is about a minute by default.
+const REPAIR_DOUBLINGS: u32 = 6;
+
+const FIRST_PACKS_MAX: u64 = 32;
+
+const KEPT_MAX: usize = 100;

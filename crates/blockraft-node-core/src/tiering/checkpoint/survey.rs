@@ -1,0 +1,175 @@
+//! Which saved states are intact, and which old checkpoints must therefore be kept.
+//!
+//! The leader checks all checkpoints and the newest point against a listing: after its election, after each checkpoint,
+//! when a scrub compares the catalogs, and periodically. Except after a checkpoint, it also hashes a 16 MiB sample of their
+//! chunks. If the newest checkpoint or point is damaged, it stores a full checkpoint. Older damaged checkpoints are replaced
+//! at the checkpoint interval, even in an idle cluster. Checkpoints skip blocks that were lost before they were packed, so
+//! the last one from before such a loss is kept until there is a newer complete one, or a purge.
+//!
+//! All increments depend on their dump, so the leader also keeps a *spare*: the newest intact checkpoint on another dump.
+//!
+//! - If there is no spare, as after the first checkpoint, the leader stores another full checkpoint at once.
+//! - Once the spare is a day old and the cluster has changed, the next checkpoint is full, and its predecessor becomes the
+//!   spare. Losing the newest dump and all members together can therefore cost about a day of writes.
+//! - A purge stores two full checkpoints before it drops the earlier ones.
+//! - With `bucket_checkpoints = 1` there is no spare.
+
+use core::time::Duration;
+
+use blockraft_catalog::audit::AUDIT_ROUND;
+use blockraft_catalog::cold::{Checkpoint, Stamp};
+use crate::packs::layout::{MANIFESTS, POINTS};
+use crate::packs::manifest::{self, Backup};
+use blockraft_types::Position;
+use tracing::warn;
+
+use crate::tiering::error::ColdError;
+use crate::tiering::folder::checkpoint_id;
+use crate::tiering::parents::{Chunks, find_manifest, read_manifest, unless_refused};
+use crate::tiering::work::Round;
+
+/// The result of the leader's last check of the published checkpoints and the newest restore point.
+#[derive(Debug, Default)]
+pub(super) struct Survey {
+    /// Newest first.
+    found: Vec<Found>,
+    /// The key of a missing or damaged object that the newest checkpoint or restore point needs.
+    pub(super) damage: Option<String>,
+    hashed_at: Option<Duration>,
+    /// The attachment and the catalog comparison at that time. `blockraft scrub` starts a comparison.
+    occasion: (u64, Option<Position>),
+}
+
+#[derive(Debug)]
+struct Found {
+    checkpoint: Checkpoint,
+    /// The time of the full dump; `None` unless the checkpoint is intact.
+    base: Option<u64>,
+    /// Whether the checkpoint lacks blocks that the cluster had lost.
+    has_gaps: bool,
+}
+
+impl Survey {
+    /// Repeats the check after each checkpoint and each scrub, and periodically.
+    pub(super) async fn refresh(&mut self, round: &Round<'_>, chunks: &mut Chunks) -> Result<(), ColdError> {
+        let tier = &round.tier;
+        self.found.retain(|found| tier.checkpoints.contains(&found.checkpoint));
+        let Some(newest) = tier.published().next_back() else { return Ok(()) };
+        let comparison = round.host.rows().references(AUDIT_ROUND, None, 1)?.value.references;
+        let occasion = (tier.id, comparison.first().map(|(_, reference)| reference.set));
+        let period = round.policy.scrub_interval.unwrap_or(Duration::MAX).min(round.policy.beat * PERIOD_BEATS);
+        let hashes = occasion != self.occasion || round.has_passed(self.hashed_at, period);
+        if !hashes && self.found.len() == tier.published().count() {
+            return Ok(());
+        }
+
+        let (folder, states) = (round.folder().await?, read_states(round, newest).await?);
+        if hashes {
+            let readable: Vec<_> = states.iter().filter_map(|state| state.manifest.as_ref()).collect();
+            chunks.hash_sample(round, &readable).await?;
+        }
+        let listing = chunks.list(&folder).await?;
+        // The directory of an unmounted disk looks empty.
+        folder.check_marker().await?;
+        // A purge or another leader may have removed a state in the meantime.
+        let (now, _) = round.tier_now()?;
+        if now.saved() != tier.saved() || !now.published().eq(tier.published()) {
+            return Err(ColdError::Outdated);
+        }
+        (self.found, self.damage) = (Vec::new(), None);
+        for State { checkpoint, key, manifest } in states {
+            let lost = manifest.as_ref().map_or_else(|| Some(key.clone()), |it| it.missing_chunk(&listing));
+            if let Some(lost) = lost.as_ref().filter(|_| checkpoint.is_none_or(|it| it.epoch == tier.epoch)) {
+                warn!(state = key, key = folder.path(lost), "saved_state_damaged");
+                if checkpoint.is_none_or(|it| it == *newest) {
+                    self.damage = Some(lost.clone());
+                }
+            }
+            let has_gaps = manifest.as_ref().is_some_and(|it| 0 < it.lost_blocks);
+            let base = manifest.filter(|_| lost.is_none()).map(|it| it.base());
+            self.found.extend(checkpoint.map(|checkpoint| Found { checkpoint, base, has_gaps }));
+        }
+        if hashes {
+            (self.hashed_at, self.occasion) = (Some(round.host.now()), occasion);
+        }
+        Ok(())
+    }
+
+    /// Whether a full checkpoint is due at once: the newest state is damaged, or all states depend on one dump.
+    pub(super) fn lacks_dump(&self, round: &Round<'_>) -> bool {
+        self.damage.is_some() || wants_spare(round) && !self.found.is_empty() && self.spare(round).is_none()
+    }
+
+    /// Whether the next checkpoint should be full, so that the spare stops holding deleted blocks.
+    pub(super) fn has_old_spare(&self, round: &Round<'_>) -> bool {
+        self.extra_spare(round).is_some_and(|spare| {
+            let time = Some(Duration::from_secs(spare.time));
+            spare.begun < round.tier.changed && round.has_passed(time, round.policy.beat * SPARE_BEATS)
+        })
+    }
+
+    /// Whether a checkpoint is damaged, or may hold deleted blocks. An idle cluster continues until none is left.
+    pub(super) fn has_outdated(&self, round: &Round<'_>) -> bool {
+        let may_wait = !self.has_old_spare(round) && self.found.iter().all(|found| !found.has_gaps);
+        let excused = self.extra_spare(round).filter(|_| may_wait);
+        let mut others = self.found.iter().filter(|found| Some(found.checkpoint) != excused);
+        others.any(|found| found.checkpoint.begun < round.tier.changed || found.base.is_none())
+    }
+
+    /// Whether a checkpoint stays although it has enough successors: the newest intact one, the spare, and the last one
+    /// from before a loss of blocks. A purge drops these too.
+    pub(super) fn keeps(&self, round: &Round<'_>, begun: Stamp) -> bool {
+        let intact = self.found.iter().find(|found| found.base.is_some());
+        // An unreadable checkpoint may or may not lack blocks, so it neither is dropped nor displaces a readable one.
+        let mut gapless = self.found.iter().filter(|it| !it.has_gaps && round.tier.purge_wanted <= round.tier.purged);
+        let (newest, complete) = (gapless.clone().next(), gapless.find(|found| found.base.is_some()));
+        [intact, self.spare(round), newest, complete].into_iter().flatten().any(|found| found.checkpoint.begun == begun)
+    }
+
+    /// The newest intact checkpoint of this epoch that shares no chunk with the newest intact one.
+    fn spare(&self, round: &Round<'_>) -> Option<&Found> {
+        let mut intact = self.found.iter().filter(|it| it.base.is_some() && it.checkpoint.epoch == round.tier.epoch);
+        let newest = intact.next().filter(|_| wants_spare(round))?;
+        intact.find(|found| found.base != newest.base)
+    }
+
+    /// The spare, if it is kept in addition to the configured number of checkpoints.
+    fn extra_spare(&self, round: &Round<'_>) -> Option<Checkpoint> {
+        let spare = self.spare(round)?.checkpoint;
+        self.found.iter().skip(round.policy.checkpoints_kept).any(|found| found.checkpoint == spare).then_some(spare)
+    }
+}
+
+const fn wants_spare(round: &Round<'_>) -> bool {
+    1 < round.policy.checkpoints_kept
+}
+
+/// A checkpoint, or else a restore point, with the key of its manifest.
+struct State {
+    checkpoint: Option<Checkpoint>,
+    key: String,
+    manifest: Option<Backup>,
+}
+
+/// The published checkpoints, newest first, and the newest restore point if it is later than all of them.
+async fn read_states(round: &Round<'_>, newest: &Checkpoint) -> Result<Vec<State>, ColdError> {
+    let (tier, folder, mut states) = (&round.tier, round.folder().await?, Vec::new());
+    let lengths = folder.list(MANIFESTS, manifest::parse_id).await?;
+    for checkpoint in tier.published().rev().copied().collect::<Vec<_>>() {
+        let id = checkpoint_id(&checkpoint);
+        let read = read_manifest(&folder, MANIFESTS, &id, lengths.get(&id).copied().unwrap_or(0)).await;
+        states.push(State { checkpoint: Some(checkpoint), key: manifest::key(&id), manifest: unless_refused(read)? });
+    }
+    if let Some(history) = tier.history.filter(|it| newest.epoch == tier.epoch && newest.time < it.newest.time) {
+        let id = manifest::id(history.newest.time, tier.epoch.0);
+        let read = find_manifest(&folder, POINTS, &id).await;
+        states.push(State { checkpoint: None, key: manifest::point_key(&id), manifest: unless_refused(read)? });
+    }
+    Ok(states)
+}
+
+/// The time between two checks: an hour by default, unless the scrub period is shorter.
+const PERIOD_BEATS: u32 = 36_000;
+
+/// The age at which an outdated spare is replaced: a day by default.
+const SPARE_BEATS: u32 = 864_000;

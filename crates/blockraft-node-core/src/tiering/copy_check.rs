@@ -1,0 +1,157 @@
+//! During a move, each member compares the copy of the folder with its catalog, whose packs stand still.
+//!
+//! An object that the copy lacks fails the move if the old bucket has it, and not if it is missing there too. If the
+//! old bucket is unreachable or has no marker, the move needs `--accept-data-loss`. Afterwards the leader lists the new
+//! prefix, marks missing packs as damaged, and writes a checkpoint. Missing packs can still be copied in later. A copy
+//! that another cluster has taken over is refused.
+
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_catalog::cold::{PackState, Stamp, Tier};
+use crate::packs::chunk;
+use crate::packs::layout::{CATALOGS, INDEXES, MANIFESTS, MOVE_NOTICE, PACKS, POINTS, PackId};
+use crate::packs::manifest::{self, Backup};
+
+use crate::tiering::error::ColdError;
+use crate::tiering::folder::{Folder, checkpoint_id, object_of};
+use crate::tiering::work::Round;
+
+impl Folder {
+    /// The id for a move that accepts data loss, made from a random number. The id tells the members of that choice.
+    ///
+    /// A move accepts data loss exactly if this function leaves its id unchanged.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn lossy_move_id(random: u64) -> u64 {
+        random | 0xffff_ffff_0000_0000
+    }
+
+    /// Stores the destination of the move in `tier`, for a later restore to show. Without a move, removes that notice.
+    ///
+    /// # Errors
+    /// A request failed, or the marker is missing.
+    #[doc(hidden)]
+    pub async fn update_move_notice(&self, tier: &Tier) -> Result<(), ColdError> {
+        self.check_marker().await?;
+        let Some(moved) = tier.moved().filter(|moved| moved.address != tier.address) else {
+            return self.delete_unmarked(MOVE_NOTICE).await;
+        };
+        let (last, bucket) =
+            (manifest::id(tier.checkpoint_time, u32::MAX), moved.address.as_str().trim_end_matches('/'));
+        self.put_unmarked(MOVE_NOTICE, format!("{last}\n{bucket}/{}\n", self.name).into()).await
+    }
+}
+
+/// Fails unless this member can use the folder of `moved`, and finds each needed object there with its length.
+///
+/// A move that accepts data loss needs only the objects that can still be copied from the old folder.
+pub(crate) async fn check(round: &Round<'_>, moved: &Tier) -> Result<(), ColdError> {
+    let open = async {
+        let copy = round.host.folder(moved).await?;
+        copy.refuse_rival().await.map(|()| copy)
+    };
+    let copy = match open.await {
+        Err(ColdError::TakenOver { key }) => {
+            let (_, marker) = key.split_once('/').unwrap_or_default();
+            return Err(ColdError::Local(format!(
+                "another cluster holds the copy: use another prefix, or see `blockraft backup undo-takeover --help` ({marker})"
+            )));
+        }
+        Err(ColdError::Unmarked { key }) => return Err(ColdError::NotCopied { key }),
+        opened => opened?,
+    };
+    copy.probe(round.member.node(), round.host.random()).await?;
+    // The member's keys may fit only the new server.
+    let old = match round.folder().await {
+        Ok(old) => old.check_marker().await.is_ok().then_some(old),
+        Err(_) => None,
+    };
+    let accepts_loss = Folder::lossy_move_id(moved.id) == moved.id;
+    if accepts_loss && old.is_none() {
+        return Ok(());
+    }
+    let folders = Folders { copy, old };
+    let compare = async {
+        folders.check_packs(round).await?;
+        folders.check_checkpoints(&round.tier).await
+    };
+    match compare.await {
+        Err(ColdError::NotCopied { key }) if accepts_loss => {
+            Err(ColdError::Local(format!("the copy lacks {key}, which the old bucket still has: copy it first")))
+        }
+        // A failing bucket may still serve its marker.
+        Err(ColdError::Bucket(_)) if accepts_loss => folders.copy.check_marker().await,
+        checked => checked,
+    }
+}
+
+struct Folders {
+    copy: Folder,
+    old: Option<Folder>,
+}
+
+impl Folders {
+    async fn check_packs(&self, round: &Round<'_>) -> Result<(), ColdError> {
+        let packs = self.copy.list(PACKS, |name| PackId::parse(name.strip_suffix(".car")?)).await?;
+        let (indexes, mut after) = (self.copy.list(INDEXES, PackId::parse).await?, Stamp::ZERO);
+        loop {
+            let page = round.host.scan(move |rows| rows.packs(after, LIST_LIMIT_MAX)).await?;
+            let Some(last) = page.last() else { return Ok(()) };
+            after = last.id;
+            for pack in page.iter().filter(|pack| pack.is_verified) {
+                if matches!(pack.state, PackState::Condemned { .. }) || pack.is_damaged && pack.live.blocks == 0 {
+                    continue;
+                }
+                let (object, length) = (object_of(pack), pack.length.into());
+                if packs.get(&object) != Some(&length) {
+                    self.excuse(&object.pack_key(), length).await?;
+                }
+                if !indexes.contains_key(&object) {
+                    self.excuse(&object.index_key(), 1).await?;
+                }
+            }
+        }
+    }
+
+    async fn check_checkpoints(&self, tier: &Tier) -> Result<(), ColdError> {
+        let chunks = self.copy.list(CATALOGS, |name| Some(format!("{CATALOGS}/{name}"))).await?;
+        let point = tier.history.map(|history| history.newest.time).filter(|time| 0 < *time);
+        let point = point.map(|time| (POINTS, manifest::id(time, tier.epoch.0)));
+        for (folder, id) in tier.published().map(|it| (MANIFESTS, checkpoint_id(it))).chain(point).collect::<Vec<_>>() {
+            let length = self.copy.list(folder, manifest::parse_id).await?.remove(&id).unwrap_or(0);
+            let key = format!("{folder}/{id}");
+            let Ok(backup) = Backup::decode(&id, &self.copy.read(&key, 0..length).await?.unwrap_or_default()) else {
+                self.excuse(&key, length + 1).await?;
+                continue;
+            };
+            for layer in backup.layers() {
+                for (number, (length, _)) in layer.chunks.iter().enumerate() {
+                    let key = chunk::key(&layer.id, number);
+                    if chunks.get(&key) != Some(length) {
+                        self.excuse(&key, *length).await?;
+                    }
+                }
+            }
+        }
+        // The catalog doesn't name each point, so only the old folder can tell of a missing one.
+        let Some(old) = &self.old else { return Ok(()) };
+        let end = manifest::id(tier.history.map_or(0, |history| history.newest.time).saturating_add(1), 0);
+        for folder in [POINTS, CATALOGS] {
+            let key = |name: &str| (name < end.as_str()).then(|| format!("{folder}/{name}"));
+            let copied = self.copy.list(folder, key).await?;
+            for (key, length) in old.list(folder, key).await? {
+                if copied.get(&key) != Some(&length) {
+                    self.excuse(&key, length).await?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The copy may lack only an object that the old folder is seen to lack too, or to have with less than `length`.
+    async fn excuse(&self, key: &str, length: u64) -> Result<(), ColdError> {
+        match &self.old {
+            Some(old) if old.read(key, length.saturating_sub(1)..length).await?.is_none() => old.check_marker().await,
+            Some(_) | None => Err(ColdError::NotCopied { key: key.to_owned() }),
+        }
+    }
+}

@@ -1,0 +1,108 @@
+//! A checkpoint or a restore point on its way into the bucket: first its queued blocks, then the chunks of its catalog.
+
+use blockraft_catalog::cold::{Placed, Stamp};
+use blockraft_catalog::{CatalogState, RowError};
+use crate::packs::chunk;
+use crate::packs::manifest::{self, Backup};
+use bytes::Bytes;
+use futures::future::join_all;
+use futures::stream::BoxStream;
+use futures::{StreamExt, TryStreamExt};
+
+use crate::tiering::error::ColdError;
+use crate::tiering::gather::{ASKED_MAX, Batches};
+use crate::tiering::host::CheckpointPart;
+use crate::tiering::work::Round;
+
+pub(crate) struct Draft {
+    /// The manifest, with the chunks so far.
+    pub(crate) backup: Backup,
+    /// No later pack holds a block of the state.
+    pub(crate) through: Stamp,
+    parts: BoxStream<'static, Result<CheckpointPart, RowError>>,
+    pages: Vec<u8>,
+    chunk_bytes_max: usize,
+}
+
+impl Draft {
+    /// Takes the state for the checkpoint or point that was just begun with `time`, and packs the queued blocks. The
+    /// catalog is an increment over `parent`, or else whole. The caller has the turn of the queue.
+    pub(crate) async fn take(round: &Round<'_>, time: u64, parent: Option<&Backup>) -> Result<Self, ColdError> {
+        let hold = round.member.hold_log();
+        let parts = parent.map_or_else(|| round.member.view(), |it| round.member.view_since(it.position.index));
+        let mut parts = parts.fuse().boxed();
+        let (mut open, mut through, mut lost) = (Batches::default(), Stamp::ZERO, 0);
+        let first_page = loop {
+            match parts.try_next().await?.ok_or(ColdError::Outdated)? {
+                CheckpointPart::Queued(blocks) => {
+                    let batches: Vec<_> = blocks.into_iter().filter_map(|block| open.push(round, block)).collect();
+                    for batch in batches {
+                        through = through.max(pack_all(round, &batch, &mut lost).await?);
+                    }
+                }
+                CheckpointPart::Page(page) => break page,
+            }
+        };
+        through = through.max(pack_all(round, &open.take(), &mut lost).await?);
+        drop(hold);
+        // With another leader at work, an earlier time could get a later state, or a parent could be gone.
+        let (tier, _) = round.tier_now()?;
+        let is_parent_gone = parent.zip(tier.history).is_some_and(|(it, history)| it.base() < history.oldest.base);
+        if tier.history.is_some() && tier.checkpoint_time != time || is_parent_gone {
+            return Err(ColdError::Outdated);
+        }
+
+        let CatalogState { position, blocks, bytes, .. } = first_page.state().ok_or(ColdError::Outdated)?;
+        let (id, cluster) = (manifest::id(time, tier.epoch.0), round.member.cluster().to_string());
+        let mut backup = Backup::new(id, cluster, time, position, (blocks, bytes));
+        (backup.is_checkpoint, backup.lost_blocks) = (true, lost);
+        if let Some(parent) = parent {
+            backup.build_on(parent);
+        }
+        let chunk_bytes_max = if parent.is_some() { INCREMENT_CHUNK_BYTES_MAX } else { CHUNK_BYTES_MAX };
+        let (through, pages) = (through.max(Stamp::end_of(position.index)), chunk::frame(&first_page.encode()));
+        Ok(Self { backup, through, parts, pages, chunk_bytes_max })
+    }
+
+    /// The key and the bytes of the next chunk, which the caller has to store.
+    pub(crate) async fn next_chunk(&mut self, round: &Round<'_>) -> Result<Option<(String, Bytes)>, ColdError> {
+        let mut pages = core::mem::take(&mut self.pages);
+        while let Some(CheckpointPart::Page(page)) = self.parts.try_next().await? {
+            let page = chunk::frame(&page.encode());
+            if self.chunk_bytes_max < pages.len() + page.len() {
+                self.pages = page;
+                break;
+            }
+            pages.extend(page);
+        }
+        if pages.is_empty() {
+            return Ok(None);
+        }
+        let (digest, pages) = round.host.aside(move || (manifest::digest(&pages), pages)).await?;
+        let key = chunk::key(&self.backup.id, self.backup.chunks.len());
+        self.backup.chunks.push((pages.len() as u64, digest));
+        Ok(Some((key, pages.into())))
+    }
+}
+
+/// Packs blocks of the checkpoint, also those that were deleted since. Returns the pack, and counts the `lost` blocks.
+async fn pack_all(round: &Round<'_>, blocks: &[Placed], lost: &mut u64) -> Result<Stamp, ColdError> {
+    let (pack, lacking) = round.pack(blocks).await?;
+    for group in lacking.chunks(ASKED_MAX) {
+        for block in group {
+            // The hold on the log has ended, and the next checkpoint lacks the block.
+            round.host.rows().visible(&block.name)?.value.ok_or(ColdError::Outdated)?;
+        }
+        let are_lost = join_all(group.iter().map(|block| round.member.is_lost(block.name, block.length))).await;
+        if let Some((block, _)) = group.iter().zip(are_lost).find(|(_, is_lost)| !is_lost) {
+            return Err(ColdError::NoCopy { name: block.name });
+        }
+    }
+    *lost += lacking.len() as u64;
+    Ok(pack.unwrap_or_default())
+}
+
+const CHUNK_BYTES_MAX: usize = 8 << 20;
+
+/// A restore holds a chunk of each increment in memory.
+const INCREMENT_CHUNK_BYTES_MAX: usize = 1 << 20;

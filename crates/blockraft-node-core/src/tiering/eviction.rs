@@ -1,0 +1,293 @@
+//! Each member deletes copies of packed blocks by their [`Rank`], once the copies take 5/8 of the room, down to half.
+//!
+//! A first walk through the store measures the bytes by rank, and a second walk evicts. So the chore keeps no list of
+//! blocks, and also finds copies that a repair has brought back.
+//!
+//! A block can be evicted only after its pack was read back and recorded in the log, and not if the bucket reports the
+//! pack missing. While a node helps another member catch up, it keeps the blocks that were packed during the transfer,
+//! so a long transfer under heavy writes can fill its local storage. A member that is short of space compacts its log
+//! early, and followers that lag further get a snapshot.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use blockraft_blocks::Multihash;
+use blockraft_blocks::store::Listed;
+use blockraft_catalog::cold::{Pack, Stamp};
+use blockraft_catalog::{RowError, Vertex};
+use blockraft_types::LogIndex;
+use futures::FutureExt;
+use futures::future::{Either, select};
+
+use crate::tiering::error::ColdError;
+use crate::tiering::heat::Rank;
+use crate::tiering::host::Rows;
+use crate::tiering::policy::room_for;
+use crate::tiering::work::{IDLE, Pause, Round};
+
+#[derive(Debug, Default)]
+pub(crate) struct Evictor {
+    /// The end of the last walks, and the rest after them. The rest is longer if nothing could be evicted.
+    rest: Option<(Duration, Duration)>,
+    /// The blocks in packs at the last look.
+    packed: u64,
+}
+
+/// The bytes of evictable copies by rank, with the last entry that needs one of them. Neighbouring ranks share a sum once
+/// there are many.
+#[derive(Debug, Default)]
+struct Ranks(BTreeMap<Rank, (u64, LogIndex)>);
+
+/// The bucket's answers about the packs of one eviction.
+#[derive(Debug, Default)]
+struct Presence {
+    is_there: BTreeMap<Stamp, bool>,
+    /// The catalog is trusted from then on: puts need the room most during an outage.
+    has_failed: bool,
+}
+
+impl Evictor {
+    pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
+        let Some((high, low)) = round.policy.eighths(5).zip(round.policy.eighths(4)) else { return Ok(IDLE) };
+        let (gauge, begun) = (&round.work.gauge, round.host.now());
+        if core::mem::replace(&mut self.packed, round.tier.packed.blocks) < round.tier.packed.blocks {
+            gauge.moved(begun);
+        }
+        if let Some((since, rest)) = self.rest
+            && !round.has_passed(Some(since), if high < gauge.local_bytes() { rest } else { recount(round, rest) })
+        {
+            return Ok(1);
+        }
+        let (bytes, ranks) = measure(round, LogIndex(u64::MAX)).await?;
+        let walk = round.host.now().saturating_sub(begun);
+        if high < bytes
+            && let Some((mut rank, through)) = ranks.covering(bytes - low)
+        {
+            let compacted = compact(round, through).await?;
+            if compacted < through && gauge.is_crowded(&round.policy) {
+                // The log needs some of the chosen copies, and puts wait for room: copies of a higher rank go instead.
+                // A new measurement decides, since the gauge may have counted the puts during the first walk twice.
+                let (present, ranks) = measure(round, compacted).await?;
+                if round.policy.is_crowded_by(present) {
+                    rank = ranks.covering(bytes - low).map_or(rank, |(rank, _)| rank);
+                }
+            }
+            let evicted = gauge.evicted_bytes();
+            evict(round, rank, compacted).await?;
+            if evicted < gauge.evicted_bytes() {
+                gauge.heat.lock().note_eviction();
+            }
+        }
+        let is_stuck = high < bytes && bytes <= gauge.local_bytes();
+        self.rest = Some((round.host.now(), if is_stuck { 4 * walk } else { walk }));
+        Ok(1)
+    }
+}
+
+/// The time until the store is measured without cause.
+fn recount(round: &Round<'_>, rest: Duration) -> Duration {
+    (round.policy.beat * RECOUNT_BEATS).max(100 * rest)
+}
+
+/// The bytes of all copies, and the ranks of the evictable ones that no entry after `through` needs. Corrects the gauge.
+async fn measure(round: &Round<'_>, through: LogIndex) -> Result<(u64, Ranks), ColdError> {
+    let counted = round.work.gauge.local_bytes();
+    let (mut bytes, mut ranks, mut after) = (0, Ranks::default(), None);
+    loop {
+        let page = round.member.list_copies(after).await?;
+        bytes += page.entries.iter().map(|copy| room_for(copy.length)).sum::<u64>();
+        for (copy, needed, rank) in ranked(round, page.entries, through).await? {
+            ranks.add(rank, room_for(copy.length), needed);
+        }
+        after = page.next;
+        if after.is_none() {
+            round.work.gauge.measured(counted, bytes);
+            return Ok((bytes, ranks));
+        }
+    }
+}
+
+/// Has the log compacted, and waits a while for that. Returns how far copies may go, at most `through`.
+async fn compact(round: &Round<'_>, through: LogIndex) -> Result<LogIndex, ColdError> {
+    let mut compacted = round.member.want_compaction(through).await?;
+    for _ in 0..COMPACTION_BEATS {
+        if through <= compacted {
+            break;
+        }
+        round.member.sleep(round.policy.beat).await;
+        compacted = round.member.want_compaction(through).await?;
+    }
+    Ok(compacted.min(through))
+}
+
+/// Evicts the copies up to the rank `last` that no entry after `through` needs.
+async fn evict(round: &Round<'_>, last: Rank, through: LogIndex) -> Result<(), ColdError> {
+    let (mut after, mut presence) = (None, Presence::default());
+    loop {
+        let page = round.member.list_copies(after).await?;
+        let found = ranked(round, page.entries, through).await?.into_iter();
+        let chosen = found.filter_map(|(copy, _, rank)| (rank <= last).then_some(copy)).collect();
+        let mut copies = presence.dispensable(round, chosen).await?;
+        while !copies.is_empty() {
+            let ticket = round.member.begin_eviction(copies.iter().map(|copy| copy.multihash).collect()).await?;
+            let found = copies.iter().copied().zip(evictable(round, &copies).await?);
+            let old = found.filter_map(|(copy, needed)| Some((copy, needed.filter(|needed| *needed <= through)?)));
+            let old: BTreeMap<Multihash, _> = old.map(|(copy, needed)| (copy.multihash, (copy, needed))).collect();
+            let packed = old.iter().map(|(name, (_, needed))| (*name, *needed)).collect();
+            let (gone, mut left) = (round.member.evict(ticket, packed).await?, old);
+            if gone.is_empty() {
+                break;
+            }
+            gone.iter()
+                .filter_map(|name| left.remove(name))
+                .for_each(|(copy, _)| round.work.gauge.evicted(copy.length));
+            round.work.gauge.moved(round.host.now());
+            copies = left.into_values().map(|(copy, _)| copy).collect();
+        }
+        after = page.next;
+        if after.is_none() {
+            return Ok(());
+        }
+    }
+}
+
+/// The evictable copies that no entry after `through` needs, each with the entry that needs it.
+async fn ranked(
+    round: &Round<'_>,
+    copies: Vec<Listed>,
+    through: LogIndex,
+) -> Result<Vec<(Listed, LogIndex, Rank)>, ColdError> {
+    let gauge = Arc::clone(&round.work.gauge);
+    let ranking = round.host.scan(move |rows| {
+        let mut ranked = Vec::new();
+        for (copy, needed) in copies.iter().zip(needs(rows, &copies)?) {
+            let Some(needed) = needed.filter(|needed| *needed <= through) else { continue };
+            let mut rank = gauge.heat.lock().rank(&copy.multihash, needed);
+            rank.has_links = has_links(rows, copy.multihash)?;
+            ranked.push((*copy, needed, rank));
+        }
+        Ok(ranked)
+    });
+    ranking.await
+}
+
+/// Whether a pin has found links in the block.
+fn has_links(rows: &Rows, multihash: Multihash) -> Result<bool, RowError> {
+    for codec in rows.bond(&multihash)?.value.into_iter().flat_map(|bond| bond.linked) {
+        if rows.links(&Vertex { multihash, codec })?.value.is_some_and(|links| !links.as_slice().is_empty()) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+async fn evictable(round: &Round<'_>, copies: &[Listed]) -> Result<Vec<Option<LogIndex>>, ColdError> {
+    let copies = copies.to_vec();
+    round.host.scan(move |rows| needs(rows, &copies)).await
+}
+
+fn needs(rows: &Rows, copies: &[Listed]) -> Result<Vec<Option<LogIndex>>, RowError> {
+    let names: Vec<Multihash> = copies.iter().map(|copy| copy.multihash).collect();
+    rows.evictable(&names)
+}
+
+impl Presence {
+    /// The copies, except those whose packs have vanished.
+    async fn dispensable(&mut self, round: &Round<'_>, copies: Vec<Listed>) -> Result<Vec<Listed>, ColdError> {
+        let located = round.host.scan(move |rows| {
+            copies.into_iter().map(|copy| Ok((copy, rows.located(&copy.multihash)?))).collect::<Result<Vec<_>, _>>()
+        });
+        let mut dispensable = Vec::new();
+        for (copy, at) in located.await? {
+            match at {
+                Some(at) if self.lacks(round, &at.pack).await? => round.work.gauge.suspect(at.pack.id),
+                Some(_) | None => dispensable.push(copy),
+            }
+        }
+        Ok(dispensable)
+    }
+
+    /// Whether the bucket denies the pack. Fails if the whole folder is gone.
+    async fn lacks(&mut self, round: &Round<'_>, pack: &Pack) -> Result<bool, ColdError> {
+        if !self.has_failed && !self.is_there.contains_key(&pack.id) {
+            let asking = async { round.folder().await?.has(pack).await }.boxed();
+            match select(asking, round.member.sleep(round.policy.beat * ANSWER_BEATS)).await {
+                Either::Left((Ok(is_there), _)) => {
+                    if ANSWERS_MAX <= self.is_there.len() {
+                        self.is_there.pop_last();
+                    }
+                    self.is_there.insert(pack.id, is_there);
+                }
+                Either::Left((Err(error @ (ColdError::Unmarked { .. } | ColdError::TakenOver { .. })), _)) => {
+                    return Err(error);
+                }
+                Either::Left((Err(_), _)) | Either::Right(_) => self.has_failed = true,
+            }
+        }
+        Ok(self.is_there.get(&pack.id) == Some(&false))
+    }
+}
+
+impl Ranks {
+    fn add(&mut self, rank: Rank, bytes: u64, needed: LogIndex) {
+        let sum = self.0.entry(rank).or_default();
+        *sum = (sum.0 + bytes, sum.1.max(needed));
+        if RANKS_MAX < self.0.len() {
+            let share = self.0.values().map(|(bytes, _)| bytes).sum::<u64>().div_ceil(RANKS_MAX as u64 / 2);
+            let (mut carried, mut left) = ((0, LogIndex::ZERO), self.0.len());
+            self.0.retain(|_, sum| {
+                (*sum, left) = ((sum.0 + carried.0, sum.1.max(carried.1)), left - 1);
+                let stays = share <= sum.0 || left == 0;
+                carried = if stays { (0, LogIndex::ZERO) } else { *sum };
+                stays
+            });
+        }
+    }
+
+    /// The first rank through which the copies have `wanted` bytes, or the last rank; and the last entry that needs one of
+    /// those copies. `None` without copies.
+    fn covering(&self, wanted: u64) -> Option<(Rank, LogIndex)> {
+        let (mut sum, mut through, mut last) = (0, LogIndex::ZERO, None);
+        for (rank, (bytes, needed)) in &self.0 {
+            (sum, through, last) = (sum + bytes, through.max(*needed), Some(*rank));
+            if wanted <= sum {
+                break;
+            }
+        }
+        Some((last?, through))
+    }
+}
+
+const RECOUNT_BEATS: u32 = 600;
+
+const RANKS_MAX: usize = 4_096;
+
+const ANSWERS_MAX: usize = 1 << 20;
+
+/// A bucket that is silent for longer counts as failed.
+const ANSWER_BEATS: u32 = 30;
+
+/// A snapshot for another member may keep the log for longer.
+const COMPACTION_BEATS: u32 = 30;
+
+#[cfg(test)]
+mod tests {
+    use blockraft_blocks::HashCode;
+
+    use super::{LogIndex, Multihash, RANKS_MAX, Ranks};
+    use crate::tiering::heat::Heat;
+
+    #[test]
+    fn ranks_stay_bounded_and_cover_little_more_than_the_wanted_bytes() {
+        let (mut ranks, heat, name) = (Ranks::default(), Heat::default(), Multihash::of(HashCode::Blake3, b""));
+        assert_eq!(ranks.covering(1), None);
+        // A store lists its copies by their hashes.
+        for index in (0..100_000).map(|number| LogIndex(number * 61_803 % 100_000 + 1)) {
+            ranks.add(heat.rank(&name, index), 10, index);
+        }
+        assert!(ranks.0.len() <= RANKS_MAX);
+        assert!((25_000..26_000).contains(&ranks.covering(250_000).unwrap().1.0));
+        assert_eq!(ranks.covering(u64::MAX).unwrap().1, LogIndex(100_000));
+    }
+}

@@ -1,0 +1,112 @@
+//! The leader gives up old restore points, and removes the chunks on which nothing builds.
+
+use std::collections::BTreeSet;
+
+use blockraft_catalog::cold::{CheckpointState, HistoryChange, Point, Stamp, Tier};
+use crate::packs::layout::{CATALOGS, MANIFESTS, POINTS};
+use crate::packs::manifest;
+
+use crate::tiering::error::{ColdError, Refusals};
+use crate::tiering::folder::{Folder, checkpoint_id};
+use crate::tiering::parents::read_manifest;
+use crate::tiering::point;
+use crate::tiering::wary_clock::WaryClock;
+use crate::tiering::work::{IDLE, Pause, Round};
+
+#[derive(Debug, Default)]
+pub(crate) struct Expirer {
+    /// The newest point at the last listing, and the id of the first point that was within the period.
+    listed: Option<(Stamp, Option<String>)>,
+    /// The oldest base and the checkpoints at the last removal of chunks.
+    cleared: Option<(u64, Vec<Stamp>)>,
+    clock: Option<WaryClock>,
+}
+
+impl Expirer {
+    pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
+        let Some(history) = round.tier.history.filter(|it| it.oldest.time <= it.newest.time) else { return Ok(IDLE) };
+        let period = round.policy.restore_period.unwrap_or(round.policy.removal_delay).as_secs();
+        let clock = self.clock.get_or_insert(WaryClock::new(history.newest.time));
+        let now = clock.advance(round.host.seconds(), period);
+        // The times of points may be ahead of the clock.
+        let since = if period == 0 { u64::MAX } else { now.saturating_sub(period) };
+        let start = manifest::id(since.min(history.newest.time), round.tier.epoch.0);
+        let is_settled = |(newest, next): &(Stamp, Option<String>)| {
+            *newest == history.newest.stamp && next.as_ref().is_none_or(|next| start < *next)
+        };
+        if !self.listed.as_ref().is_some_and(is_settled) {
+            self.listed = Some((history.newest.stamp, expire(round, since).await?));
+            return Ok(0);
+        }
+        let cleared = Some((history.oldest.base, round.tier.checkpoints.iter().map(|it| it.begun).collect()));
+        if self.cleared != cleared {
+            let folder = round.folder().await?;
+            remove(round, unused_chunks(&round.tier, &folder).await?).await?.end()?;
+            self.cleared = cleared;
+        }
+        Ok(IDLE)
+    }
+}
+
+/// Gives up the points that no time from `since` on needs. Returns the id of the first later point.
+pub(crate) async fn expire(round: &Round<'_>, since: u64) -> Result<Option<String>, ColdError> {
+    let Some(history) = round.tier.history else { return Ok(None) };
+    let (folder, id) = (round.folder().await?, |time| manifest::id(time, round.tier.epoch.0));
+    let mut points = folder.list(POINTS, |name| own_id(&round.tier, name).filter(|id| id == name)).await?;
+    let next = points.split_off(&id(since.min(history.newest.time).saturating_add(1))).into_keys().next();
+    let mut candidates = points.clone().split_off(&id(history.oldest.time));
+    let mut oldest = history.oldest;
+    while let Some((id, length)) = candidates.pop_last() {
+        let Some(backup) = read_manifest(&folder, POINTS, &id, length).await? else { continue };
+        oldest = Point::new(Stamp::end_of(backup.position.index), backup.time, backup.base());
+        break;
+    }
+    // The manifests go before the hold on their packs ends: a takeover relies on each manifest that it finds.
+    let expired = points.range(..id(oldest.time)).map(|(id, _)| manifest::point_key(id)).collect();
+    let refusals = remove(round, expired).await?;
+    if oldest != history.oldest {
+        round.delete_guard().await?;
+        point::change(round, HistoryChange::Expire(oldest)).await?;
+    }
+    refusals.end().map(|()| next)
+}
+
+/// The keys of this epoch's chunks that are older than the base of all points, and no layer of a checkpoint.
+pub(crate) async fn unused_chunks(tier: &Tier, folder: &Folder) -> Result<Vec<String>, ColdError> {
+    let Some(history) = tier.history else { return Ok(Vec::new()) };
+    let base = manifest::id(history.oldest.base, tier.epoch.0);
+    let old = |name: &str| Some((own_id(tier, name).filter(|id| *id < base)?, format!("{CATALOGS}/{name}")));
+    let mut chunks = folder.list(CATALOGS, old).await?;
+    let manifests = folder.list(MANIFESTS, manifest::parse_id).await?;
+    // A manifest without a record waits for the removal delay, and keeps its chunks until then.
+    let mut kept: BTreeSet<String> = manifests.keys().filter_map(|name| own_id(tier, name)).collect();
+    for checkpoint in tier.checkpoints.iter().filter(|it| it.epoch == tier.epoch) {
+        match checkpoint.state {
+            CheckpointState::Dropped => kept.remove(&checkpoint_id(checkpoint)),
+            _ => kept.insert(checkpoint_id(checkpoint)),
+        };
+    }
+    for own in kept {
+        if chunks.is_empty() {
+            break;
+        }
+        let backup = read_manifest(folder, MANIFESTS, &own, manifests.get(&own).copied().unwrap_or(0)).await?;
+        let layers: Option<BTreeSet<String>> = backup.map(|it| it.layers().into_iter().map(|it| it.id).collect());
+        // Without the manifest, any earlier chunk may be a layer.
+        chunks.retain(|(id, _), _| layers.as_ref().map_or(own < *id, |layers| !layers.contains(id)));
+    }
+    Ok(chunks.into_keys().map(|(_, key)| key).collect())
+}
+
+/// The id in the name of a manifest or a chunk of the present epoch.
+fn own_id(tier: &Tier, name: &str) -> Option<String> {
+    manifest::parse_id(name.split('.').next()?).filter(|id| id.ends_with(&format!("-{:08x}", tier.epoch.0)))
+}
+
+async fn remove(round: &Round<'_>, keys: Vec<String>) -> Result<Refusals, ColdError> {
+    let mut refusals = Refusals::default();
+    for key in keys {
+        refusals.attempt(round.delete_guard().await?.delete(&key)).await?;
+    }
+    Ok(refusals)
+}

@@ -1,0 +1,92 @@
+//! While a bucket is being detached, each member stores a copy of every packed block.
+//!
+//! It reports that it has every block only after compacting its log past `BeginDetach`, so that a power failure can't
+//! return it to a state in which it evicts. A membership change invalidates all these reports.
+
+use blockraft_blocks::Multihash;
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_catalog::cold::{Placed, Stamp};
+use futures::future::try_join_all;
+
+use crate::tiering::error::ColdError;
+use crate::tiering::folder::Folder;
+use crate::tiering::gather::spans;
+use crate::tiering::work::{IDLE, Pause, Round};
+
+#[derive(Debug, Default)]
+pub(crate) struct Fetcher {
+    /// A question, and the pack through which all blocks are back for it. A failed round goes on from there.
+    done: (Stamp, Stamp),
+}
+
+impl Fetcher {
+    pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
+        let since = round.tier.since;
+        if *round.work.fetched_back.lock() == Some(since) {
+            return Ok(IDLE);
+        }
+        if !round.policy.has_room_for(&round.host.rows().state()) {
+            return Err(ColdError::NoRoom);
+        }
+        // Otherwise a power cut could take the catalog back to a state that allows evictions.
+        if round.member.want_compaction(since.index()).await? < since.index() {
+            return Ok(1);
+        }
+        let mut after = if self.done.0 == since { self.done.1 } else { Stamp::ZERO };
+        let (mut folder, mut lacking) = (None, None);
+        loop {
+            let packs = round.host.scan(move |rows| rows.packs(after, LIST_LIMIT_MAX)).await?;
+            let Some(last) = packs.last() else { break };
+            after = last.id;
+            for pack in packs.iter().filter(|pack| 0 < pack.live.blocks) {
+                round.tier_now()?;
+                lacking = lacking.or(fetch_pack(round, &mut folder, pack.id).await?);
+                if lacking.is_none() {
+                    self.done = (since, pack.id);
+                }
+            }
+        }
+        if let Some(name) = lacking {
+            return Err(ColdError::NoCopy { name });
+        }
+        *round.work.fetched_back.lock() = Some(since);
+        Ok(IDLE)
+    }
+}
+
+/// Returns a block without a good copy, if there is one. A member with all blocks doesn't need the bucket.
+pub(crate) async fn fetch_pack(
+    round: &Round<'_>,
+    folder: &mut Option<Folder>,
+    id: Stamp,
+) -> Result<Option<Multihash>, ColdError> {
+    let (mut after, mut lacking) = (None, None);
+    loop {
+        let page = round.host.scan(move |rows| rows.contents(Some(id), after.as_ref())).await?.value;
+        let Some(last) = page.last() else { return Ok(lacking) };
+        after = Some(*last);
+        let mut missing: Vec<Placed> = Vec::new();
+        for span in spans(&page) {
+            // Hashed, since the pack won't be there to repair a copy.
+            let copies = round.member.copies(&span.iter().map(|block| block.name).collect::<Vec<_>>()).await?;
+            missing.extend(span.iter().zip(copies).filter(|(_, copy)| copy.is_none()).map(|(block, _)| block));
+        }
+        for span in spans(&missing) {
+            let folder = match folder {
+                Some(folder) => folder,
+                None => folder.insert(round.folder().await?),
+            };
+            let copies = round.collect(folder, span, lacking.is_some()).await?;
+            for (block, _) in span.iter().zip(&copies).filter(|(_, copy)| copy.is_none()) {
+                lacking = lacking.or(round.host.rows().located(&block.name)?.map(|_| block.name));
+            }
+            let copies: Vec<_> = copies.into_iter().flatten().collect();
+            for group in copies.chunks(KEPT_AT_ONCE) {
+                try_join_all(group.iter().map(|block| round.member.keep(block.clone()))).await?;
+            }
+        }
+    }
+}
+
+/// Less than the data plane's limit for repairs.
+const KEPT_AT_ONCE: usize = 128;

@@ -1,0 +1,94 @@
+//! Notices in the prefix that say where an epoch left the old history, and whether it has adopted that history.
+//!
+//! The catalog soon forgets the first, and the old cluster can't see the second.
+//!
+//! - `forks/ID-EPOCH` is written by a takeover or forced recovery whose new epoch continues the state `ID`. It lets
+//!   `bucket adopt` refuse to discard later states unasked.
+//! - `adoptions/EPOCH` is written after `bucket adopt`, for the delete guard of members that return.
+//!
+//! A restore skips the states that an epoch saved after the fork of an adopted history. A fork alone discards nothing,
+//! because the recovery may be a rehearsal. An adoption counts only while its epoch has a saved state.
+
+use std::collections::BTreeMap;
+
+use blockraft_catalog::cold::{Epoch, Tier};
+use crate::packs::chunk;
+use crate::packs::forks::{FORKS, adoption_key, fork_key, origins, parse_fork};
+use crate::packs::layout::{CATALOGS, MANIFESTS, POINTS};
+use crate::packs::manifest::{self, Backup};
+use bytes::Bytes;
+
+use crate::tiering::error::ColdError;
+use crate::tiering::folder::{Folder, epoch_of};
+
+impl Folder {
+    /// The id of the newest state that an adoption would remove, and whose last writes this cluster never had.
+    ///
+    /// A state counts if its catalog is complete: even without some packs, a restore can save the other blocks.
+    ///
+    /// # Errors
+    /// A request to the bucket failed.
+    pub async fn later_state(&self, tier: &Tier) -> Result<Option<String>, ColdError> {
+        let forks = self.forks(tier).await?;
+        let is_later = |id: &String| {
+            let fork = forks.iter().find(|fork| epoch_of(fork) == epoch_of(id)).or(forks.first());
+            epoch_of(id).is_some_and(|epoch| tier.former.contains(&epoch)) && fork.is_some_and(|fork| fork < id)
+        };
+        let mut later = BTreeMap::new();
+        for directory in [MANIFESTS, POINTS] {
+            let parse = |name: &str| Some((manifest::parse_id(name).filter(is_later)?, format!("{directory}/{name}")));
+            later.extend(self.list(directory, parse).await?);
+        }
+        let chunks = self.list(CATALOGS, chunk::listed_key).await?;
+        for ((id, key), length) in later.into_iter().rev() {
+            if let Some(bytes) = self.read(&key, 0..length).await?
+                && Backup::decode(&id, &bytes).is_ok_and(|state| state.missing_chunk(&chunks).is_none())
+            {
+                return Ok(Some(id));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Records that `epoch` continues the state `id`.
+    pub(crate) async fn note_fork(&self, id: &str, epoch: Epoch) -> Result<(), ColdError> {
+        self.put(&fork_key(id, epoch.0), Bytes::from_static(NOTICE)).await
+    }
+
+    /// Records a forced recovery or an adoption that `tier` has applied.
+    pub(crate) async fn update_notices(&self, tier: &Tier) -> Result<(), ColdError> {
+        if let Some(id) = recovered_state(tier).filter(|_| tier.is_in_doubt) {
+            self.note_fork(&id, tier.epoch).await?;
+        }
+        if !tier.adopted.is_empty() && !self.has_adopted(tier.epoch).await? {
+            self.put(&adoption_key(tier.epoch.0), Bytes::from_static(NOTICE)).await?;
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn has_adopted(&self, epoch: Epoch) -> Result<bool, ColdError> {
+        Ok(self.read(&adoption_key(epoch.0), 0..1).await?.is_some())
+    }
+
+    /// The state that the current epoch continues, then the one that its predecessor continued, and so on back to the
+    /// last adoption.
+    async fn forks(&self, tier: &Tier) -> Result<Vec<String>, ColdError> {
+        let mut notices = origins(self.list(FORKS, parse_fork).await?.into_keys());
+        let mut forks = Vec::from_iter(notices.remove(&tier.epoch.0).or_else(|| recovered_state(tier)));
+        while let Some(epoch) = forks.last().map(String::as_str).and_then(epoch_of)
+            && let Some(earlier) = notices.remove(&epoch.0)
+            && !self.has_adopted(epoch).await?
+        {
+            forks.push(earlier);
+        }
+        Ok(forks)
+    }
+}
+
+/// The last state that was begun before a forced recovery, as long as the new epoch has begun none.
+fn recovered_state(tier: &Tier) -> Option<String> {
+    Some(manifest::id(tier.checkpoint_time, tier.former.last()?.0))
+}
+
+/// The key of a notice says everything.
+const NOTICE: &[u8] = b"\n";

@@ -1,0 +1,162 @@
+//! Collects blocks from the local store, the bucket and the peers, and fills packs.
+
+use blockraft_blocks::{Block, Multihash};
+use blockraft_catalog::cold::{Amount, Placed, Stamp};
+use futures::future::join_all;
+
+use crate::tiering::error::ColdError;
+use crate::tiering::folder::{Folder, pack_key};
+use crate::tiering::upload::{Filling, Reserved, Uploader};
+use crate::tiering::work::Round;
+
+/// Divides blocks into packs.
+#[derive(Debug, Default)]
+pub(crate) struct Batches {
+    blocks: Vec<Placed>,
+    amount: Amount,
+}
+
+/// A pack before the upload, and the blocks that had no good copy.
+pub(crate) struct Gathered {
+    pub(crate) reserved: Option<Reserved>,
+    pub(crate) lacking: Vec<Placed>,
+}
+
+impl Batches {
+    /// Adds a block. Returns the earlier blocks once a pack is full.
+    pub(crate) fn push(&mut self, round: &Round<'_>, block: Placed) -> Option<Vec<Placed>> {
+        let full = Uploader::is_full(&round.policy, self.amount, block.length).then(|| self.take());
+        self.blocks.push(block);
+        self.amount.add(block.length);
+        full
+    }
+
+    /// Whether no further block would join.
+    pub(crate) fn is_full(&self, round: &Round<'_>) -> bool {
+        Uploader::is_full(&round.policy, self.amount, 0)
+    }
+
+    pub(crate) fn take(&mut self) -> Vec<Placed> {
+        core::mem::take(self).blocks
+    }
+}
+
+impl Round<'_> {
+    /// Packs the blocks with a good copy. Returns the pack, and the blocks without a copy.
+    pub(crate) async fn pack(&self, blocks: &[Placed]) -> Result<(Option<Stamp>, Vec<Placed>), ColdError> {
+        let folder = self.folder().await?;
+        let Gathered { reserved, lacking } = self.gather(&folder, blocks).await?;
+        let Some(reserved) = reserved else { return Ok((None, lacking)) };
+        Ok((Some(reserved.upload(self.host, &self.tier, &folder).await?), lacking))
+    }
+
+    /// Fills and reserves a pack.
+    pub(crate) async fn gather(&self, folder: &Folder, blocks: &[Placed]) -> Result<Gathered, ColdError> {
+        let (mut filling, mut lacking) = (Filling::new(blocks.iter().map(|block| block.length)), Vec::new());
+        for span in spans(blocks) {
+            let copies = self.collect(folder, span, !lacking.is_empty()).await?;
+            lacking.extend(span.iter().zip(&copies).filter(|(_, copy)| copy.is_none()).map(|(block, _)| *block));
+            filling.extend(copies.into_iter().flatten());
+        }
+        let reserved = self.work.uploader.reserve(self.host, &self.tier, filling, self.seen).await?;
+        Ok(Gathered { reserved, lacking })
+    }
+
+    /// A good copy of each block of a [span](spans); `None` without a copy. `has_lost` tells of a miss in an earlier span.
+    pub(crate) async fn collect(
+        &self,
+        folder: &Folder,
+        span: &[Placed],
+        has_lost: bool,
+    ) -> Result<Vec<Option<Block>>, ColdError> {
+        let names: Vec<Multihash> = span.iter().map(|block| block.name).collect();
+        let mut copies = self.member.copies(&names).await?;
+        let missing = |copies: &[Option<Block>]| -> Vec<(usize, Placed)> {
+            span.iter().copied().enumerate().zip(copies).filter(|(_, copy)| copy.is_none()).map(|(at, _)| at).collect()
+        };
+        let (places, blocks): (Vec<usize>, Vec<Placed>) = missing(&copies).into_iter().unzip();
+        let packed = self.read_packed(folder, &blocks).await?;
+        fill(&mut copies, places, packed);
+        // Peers deny a lost block slowly. So the questions end after a miss, and the next attempt begins elsewhere.
+        let (mut asked, chance) = (missing(&copies), self.host.random() as usize);
+        let first = chance.checked_rem(asked.len()).unwrap_or(0);
+        asked.rotate_left(first);
+        for group in asked.chunks(ASKED_MAX).filter(|_| !has_lost || (chance >> 16).is_multiple_of(4)) {
+            let mut visible = Vec::new();
+            for (place, block) in group {
+                visible.extend(self.host.rows().visible(&block.name)?.value.map(|_| (*place, *block)));
+            }
+            let asked =
+                join_all(visible.iter().map(|(_, block)| self.member.ask_peers(block.name, block.length))).await;
+            let (places, names): (Vec<usize>, Vec<Multihash>) = visible.iter().map(|(at, it)| (*at, it.name)).unzip();
+            fill(&mut copies, places, self.member.copies(&names).await?);
+            if asked.contains(&false) {
+                break;
+            }
+        }
+        Ok(copies)
+    }
+
+    /// Reads blocks of a span from the pack, with one request. Queued blocks and blocks of a forgotten pack are missing.
+    pub(crate) async fn read_packed(&self, folder: &Folder, span: &[Placed]) -> Result<Vec<Option<Block>>, ColdError> {
+        let id = span.first().and_then(|block| block.pack);
+        let Some(pack) = id.map(|id| self.host.rows().pack(id)).transpose()?.and_then(|pack| pack.value) else {
+            return Ok(vec![None; span.len()]);
+        };
+        let blocks = self.read_ranges(folder, &pack_key(&pack), span).await?;
+        if !pack.is_damaged && blocks.iter().any(Option::is_none) {
+            self.work.gauge.suspect(pack.id);
+        }
+        Ok(blocks)
+    }
+
+    /// Reads and hashes blocks of one object, at the given offsets.
+    pub(crate) async fn read_ranges(
+        &self,
+        folder: &Folder,
+        key: &str,
+        span: &[Placed],
+    ) -> Result<Vec<Option<Block>>, ColdError> {
+        let blocks: Vec<_> = span.iter().map(|block| (block.name, block.at, block.length)).collect();
+        let start = blocks.iter().map(|(_, at, _)| *at).min().unwrap_or(0);
+        let end = blocks.iter().map(|(_, at, length)| at.saturating_add(u64::from(*length))).max().unwrap_or(0);
+        let bytes = folder.read(key, start..end).await?.unwrap_or_default();
+        let body = move |(name, at, length): (Multihash, u64, u32)| {
+            let body = bytes.get((at - start) as usize..).and_then(|rest| rest.get(..length as usize));
+            (name, bytes.slice_ref(body.unwrap_or_default()))
+        };
+        let verify = move || Block::verify_many(blocks.into_iter().map(body).collect());
+        Ok(self.host.aside(verify).await?.into_iter().map(Result::ok).collect())
+    }
+}
+
+/// Divides blocks into runs that one request can read.
+pub(crate) fn spans(mut blocks: &[Placed]) -> impl Iterator<Item = &[Placed]> {
+    core::iter::from_fn(move || {
+        let (first, mut bytes) = (blocks.first()?, 0);
+        let joins = |block: &&Placed| {
+            bytes = match block.pack {
+                Some(_) => block.at.abs_diff(first.at),
+                None => bytes,
+            } + u64::from(block.length);
+            block.pack == first.pack && bytes <= SPAN_BYTES_MAX
+        };
+        let (span, rest) = blocks.split_at(blocks.iter().take(SPAN_BLOCKS_MAX).take_while(joins).count().max(1));
+        blocks = rest;
+        Some(span)
+    })
+}
+
+fn fill(copies: &mut [Option<Block>], places: Vec<usize>, found: Vec<Option<Block>>) {
+    for (place, block) in places.into_iter().zip(found) {
+        copies.get_mut(place).into_iter().for_each(|copy| copy.clone_from(&block));
+    }
+}
+
+const SPAN_BYTES_MAX: u64 = 8 << 20;
+
+/// What a block store reads with one call.
+const SPAN_BLOCKS_MAX: usize = 1_000;
+
+/// Less than the data plane's limit for repairs.
+pub(crate) const ASKED_MAX: usize = 32;

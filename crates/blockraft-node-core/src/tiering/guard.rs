@@ -1,0 +1,214 @@
+//! The proof that a cluster may delete objects in its prefix.
+//!
+//! The catalog can't provide that proof: it may come from an old disk, and it knows nothing of takeovers and forced
+//! recoveries that happened without it. So the prefix is searched for the markers and saved states of other histories.
+//!
+//! Each member checks at startup, every ten minutes, and when a member reports a new failure. The check also precedes
+//! every checkpoint and restore point, since a new state would hide the evidence of a newer history.
+//!
+//! | finding | cause | result |
+//! |---|---|---|
+//! | another marker instead of the cluster's own | a takeover | replaced |
+//! | a state of the current epoch that is later than any the catalog has begun | a start from old disks | replaced |
+//! | a checkpoint in an unknown epoch that was adopted | a forced recovery, then `bucket adopt` | replaced |
+//! | the same, not adopted | a forced recovery, which may be a rehearsal | shared |
+//! | another marker beside the cluster's own | a copy into another cluster's prefix | shared |
+//!
+//! In a *shared* prefix, only deletes stop. A *replaced* cluster also stops uploading and evicting, fails `/ready` and
+//! refuses writes. It records this in the log, so it stays replaced across restarts, until a member finds the cause
+//! removed.
+//!
+//! A state is recorded in the log before it is uploaded, so a member that lists first and then catches up knows every
+//! state of its own history. No clock is involved. Old disks go unnoticed if no state was saved after they were copied.
+
+use std::collections::BTreeMap;
+
+use blockraft_catalog::Label;
+use blockraft_catalog::cold::{Epoch, Tier};
+use crate::packs::forks::adoption_key;
+use crate::packs::layout::{MANIFESTS, POINTS};
+use crate::packs::manifest;
+use futures::future::try_join4;
+
+use crate::tiering::error::ColdError;
+use crate::tiering::folder::{Folder, epoch_of, unless_absent};
+use crate::tiering::ownership::Ownership;
+use crate::tiering::replacement::Replacement;
+use crate::tiering::work::{IDLE, Pause, Round};
+
+/// Proof that this cluster is the only owner of its prefix, that the prefix holds no newer history, and that no catalog
+/// alarm is raised. Packs, indexes, chunks and manifests are deleted only through this type.
+pub(crate) struct DeleteGuard<'a> {
+    round: &'a Round<'a>,
+    folder: Folder,
+}
+
+impl DeleteGuard<'_> {
+    /// Renews the proof if it has expired. The marker is read every time, because a takeover doesn't wait for that.
+    pub(crate) async fn delete(&self, key: &str) -> Result<(), ColdError> {
+        self.round.allow_deletes().await?;
+        self.folder.check_marker().await?;
+        unless_absent(self.folder.store.delete(&self.folder.path(key)).await)
+    }
+}
+
+impl Round<'_> {
+    pub(crate) async fn delete_guard(&self) -> Result<DeleteGuard<'_>, ColdError> {
+        self.allow_deletes().await?;
+        Ok(DeleteGuard { round: self, folder: self.folder().await? })
+    }
+
+    /// Fails if the cluster was replaced. A state that it saved would look newer than those of its successor.
+    pub(crate) async fn allow_saving(&self) -> Result<(), ColdError> {
+        match self.ownership(PROOF_BEATS).await? {
+            Ownership::Sole | Ownership::Shared(_) => Ok(()),
+            Ownership::Replaced(error) => Err(error),
+        }
+    }
+
+    /// Checks the prefix, however recent the member's last result is.
+    pub(crate) async fn check_prefix(&self) -> Result<(), ColdError> {
+        self.ownership(0).await.map(drop)
+    }
+
+    async fn allow_deletes(&self) -> Result<(), ColdError> {
+        self.trust_catalog()?;
+        self.ownership(PROOF_BEATS).await?.require_sole()
+    }
+
+    /// The result of a check that ended at most `age_max` beats ago.
+    async fn ownership(&self, age_max: u32) -> Result<Ownership, ColdError> {
+        let (_turn, known) = (self.work.check_turn.lock().await, &self.work.gauge.ownership);
+        if let Some((time, ownership)) = known.get(self.tier.id) {
+            let age_max = match ownership {
+                Ownership::Sole => age_max,
+                // This check ends at the missing marker, so it is cheap.
+                Ownership::Replaced(ColdError::TakenOver { .. }) => 0,
+                Ownership::Shared(_) | Ownership::Replaced(_) => age_max.min(PROOF_BEATS),
+            };
+            if !self.has_passed(Some(time), self.policy.beat * age_max) {
+                return Ok(ownership);
+            }
+        }
+        let ownership = match check(self).await {
+            Err(error @ ColdError::TakenOver { .. }) => Ownership::Replaced(error),
+            checked => checked?,
+        };
+        // A round from before a move must not overwrite the result for the new prefix.
+        self.tier_now()?;
+        known.set(self.tier.id, self.host.now(), ownership.clone());
+        Ok(ownership)
+    }
+}
+
+/// Every member checks the prefix for itself: at startup, when the members' failures have changed, when its result differs
+/// from the cluster's [`Replacement`], and otherwise rarely. It then updates that record.
+#[derive(Debug, Default)]
+pub(crate) struct Watcher {
+    /// The members' failures at the last check.
+    failures: Vec<Label>,
+    /// Whether the cluster was marked as replaced in the last round.
+    saw_record: bool,
+}
+
+impl Watcher {
+    pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
+        let (tier, known) = (&round.tier, &round.work.gauge.ownership);
+        let failures: Vec<Label> = tier.reports.iter().filter_map(|report| report.trouble.clone()).collect();
+        // The record is read first: only a check that began later may clear it.
+        let record = Replacement::read(round.host.rows())?.value;
+        let is_recorded = record.applies_to(tier);
+        let found_replaced = || known.found_replaced_in() == Some(tier.id);
+        let is_settled = failures == self.failures && is_recorded == found_replaced();
+        let ownership = round.ownership(if is_settled { WATCH_BEATS } else { 0 }).await;
+        if ownership.is_err() && self.saw_record && !is_recorded {
+            // Another member's check has cleared the record, and is newer than this member's result.
+            known.forget_result();
+        }
+        self.saw_record = is_recorded;
+        // The check has found an unknown state, and needs a leader to tell whose it is.
+        if matches!(ownership, Err(ColdError::Cluster(_) | ColdError::Outdated)) {
+            return Ok(1);
+        }
+        let updated = match (is_recorded, found_replaced()) {
+            (false, true) => {
+                // The member refuses writes already, and the commit may have to wait for a quorum.
+                known.end_startup();
+                round.member.change_reference(record.set(tier)).await
+            }
+            (true, false) if ownership.is_ok() => round.member.change_reference(record.clear()).await,
+            _ => Ok(()),
+        };
+        known.read_record(round.host.rows())?;
+        known.end_startup();
+        self.saw_record |= Replacement::read(round.host.rows())?.value.applies_to(tier);
+        let ownership = ownership?;
+        self.failures = failures;
+        ownership.require_sole().and(updated).map(|()| IDLE)
+    }
+}
+
+async fn check(round: &Round<'_>) -> Result<Ownership, ColdError> {
+    let folder = round.folder().await?;
+    let list = async |name| Ok(folder.list(name, manifest::parse_id).await?);
+    let ((), rival, checkpoints, points) =
+        try_join4(folder.check_marker(), folder.rival(), list(MANIFESTS), list(POINTS)).await?;
+    // A state is recorded in the log before it is uploaded. So a catalog that has caught up after the listing knows
+    // every listed state of its own history.
+    let ids = || checkpoints.keys().chain(points.keys());
+    let (mut tier, _) = round.tier_now()?;
+    if newer_state(&tier, ids()).is_some() || checkpoints.keys().any(|id| unknown_epoch(&tier, id).is_some()) {
+        round.member.catch_up().await?;
+        (tier, _) = round.tier_now()?;
+    }
+    if let Some(id) = newer_state(&tier, ids()) {
+        return Ok(Ownership::Replaced(ColdError::NewerHistory { id: id.clone() }));
+    }
+    Ok(match (recovered_elsewhere(round, &tier, &folder, &checkpoints).await?, rival) {
+        (Ownership::Sole, Some(key)) => Ownership::Shared(ColdError::Shared { key }),
+        (ownership, _) => ownership,
+    })
+}
+
+/// The first state of the current epoch that is later than all that the catalog has begun.
+fn newer_state<'a>(tier: &Tier, ids: impl Iterator<Item = &'a String>) -> Option<&'a String> {
+    let last_begun = manifest::id(tier.checkpoint_time, tier.epoch.0);
+    ids.filter(|id| epoch_of(id) == Some(tier.epoch)).filter(|id| last_begun < **id).min()
+}
+
+fn unknown_epoch(tier: &Tier, id: &str) -> Option<Epoch> {
+    epoch_of(id).filter(|epoch| !tier.owns(*epoch) && !tier.former.contains(epoch))
+}
+
+/// Looks for the checkpoints of a forced recovery, whose cluster shares this one's id and marker.
+///
+/// That cluster replaces this one only once it has adopted the prefix. Until then, the recovery may be a rehearsal or a
+/// mistake.
+async fn recovered_elsewhere(
+    round: &Round<'_>,
+    tier: &Tier,
+    folder: &Folder,
+    checkpoints: &BTreeMap<String, u64>,
+) -> Result<Ownership, ColdError> {
+    let mut ownership = Ownership::Sole;
+    for (id, length) in checkpoints {
+        let Some(epoch) = unknown_epoch(tier, id) else { continue };
+        let state = folder.read(&manifest::key(id), 0..*length).await?.unwrap_or_default();
+        let Ok(state) = manifest::Backup::decode(id, &state) else { continue };
+        if state.is_checkpoint && state.cluster == round.member.cluster().to_string() {
+            let states = format!("{MANIFESTS}/*-{0:08x} and {POINTS}/*-{0:08x}", epoch.0);
+            if folder.has_adopted(epoch).await? {
+                let keys = format!("{}, {states}", adoption_key(epoch.0));
+                return Ok(Ownership::Replaced(ColdError::Adopted { keys }));
+            }
+            ownership = Ownership::Shared(ColdError::Shared { key: states });
+        }
+    }
+    Ok(ownership)
+}
+
+/// How long a check counts as proof; half a minute by default.
+const PROOF_BEATS: u32 = 300;
+
+/// Ten minutes by default, because listings are the most expensive requests.
+const WATCH_BEATS: u32 = 6_000;

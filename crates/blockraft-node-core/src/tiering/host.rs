@@ -1,0 +1,193 @@
+//! The seam between the work on a bucket and the surrounding process.
+
+use core::any::Any;
+use core::time::Duration;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use blockraft_blocks::{Block, Multihash, Page};
+use blockraft_catalog::cold::{ColdChange, ColdCommand, Placed, Stamp, Tier};
+use blockraft_catalog::dump::DumpPage;
+use blockraft_catalog::{CatalogReader, Export, ReferenceChange, RowError, Table};
+use blockraft_types::{ClusterId, LogIndex, NodeId};
+use futures::stream::{self, BoxStream};
+use tokio::sync::oneshot;
+
+use crate::tiering::error::ColdError;
+use crate::tiering::folder::Folder;
+use crate::tiering::policy::ColdPolicy;
+
+/// The catalog of the member.
+pub type Rows = CatalogReader<Arc<dyn Table>>;
+
+/// A catalog with a log, a bucket, time and chance: enough to store packs.
+#[async_trait]
+pub trait Host: Send + Sync {
+    /// The catalog.
+    fn rows(&self) -> &Rows;
+
+    /// The settings, which may change between calls.
+    fn policy(&self) -> ColdPolicy;
+
+    /// The time since 1970. No block is lost if the clock is wrong.
+    fn now(&self) -> Duration;
+
+    /// A random number.
+    fn random(&self) -> u32;
+
+    /// Runs blocking work.
+    async fn run_aside(&self, work: Box<dyn FnOnce() + Send>);
+
+    /// Commits a command, and waits for the local catalog. Returns the stamp; `None` for a refused command.
+    async fn commit(&self, command: ColdCommand) -> Result<Option<Stamp>, ColdError>;
+
+    /// The [opened](Folder::open) folder of the cluster.
+    async fn folder(&self, tier: &Tier) -> Result<Folder, ColdError>;
+}
+
+/// A running member, with a block store and peers.
+#[async_trait]
+pub trait Member: Host {
+    /// The cluster.
+    fn cluster(&self) -> ClusterId;
+
+    /// The member itself.
+    fn node(&self) -> NodeId;
+
+    /// The members in force, learners included.
+    fn members(&self) -> Vec<NodeId>;
+
+    /// Whether this member's catalog may be saved: there is no catalog alarm, or the alarm names only other members and
+    /// this one has passed the recount. This never permits a delete. The default trusts no catalog during an alarm.
+    ///
+    /// # Errors
+    /// The catalog can't be read.
+    fn has_trusted_catalog(&self) -> Result<bool, RowError> {
+        Ok(!self.rows().is_suspect()?)
+    }
+
+    /// Waits until the local catalog has every committed entry.
+    async fn catch_up(&self) -> Result<(), ColdError>;
+
+    /// Commits a change of a reference even in a replaced cluster, and waits for the local catalog. It is no error if the
+    /// reference isn't as expected. The default commits nothing, so a restart forgets that the cluster was replaced.
+    async fn change_reference(&self, _change: ReferenceChange) -> Result<(), ColdError> {
+        Ok(())
+    }
+
+    /// Waits.
+    async fn sleep(&self, time: Duration);
+
+    /// The local copies, hashed; `None` for a missing or damaged copy.
+    async fn copies(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, ColdError>;
+
+    /// Whether each block has a local copy, which needn't be hashed.
+    async fn has_copies(&self, names: &[Multihash]) -> Result<Vec<bool>, ColdError> {
+        Ok(self.copies(names).await?.iter().map(Option::is_some).collect())
+    }
+
+    /// The free bytes of the disk under the block store, if known.
+    async fn free_bytes(&self) -> Option<u64> {
+        None
+    }
+
+    /// A page of the block store.
+    async fn list_copies(&self, after: Option<Multihash>) -> Result<Page, ColdError>;
+
+    /// Repairs the local copy from a peer, with little patience. Tells whether a peer had a copy.
+    async fn ask_peers(&self, name: Multihash, length: u32) -> bool;
+
+    /// Whether no member has a good copy of a visible block. False in doubt, as while a member is away.
+    async fn is_lost(&self, _name: Multihash, _length: u32) -> bool {
+        false
+    }
+
+    /// Stores the copy of a visible block durably.
+    async fn keep(&self, block: Block) -> Result<(), ColdError>;
+
+    /// As `Exchange::begin_eviction`; returns the ticket.
+    async fn begin_eviction(&self, names: Vec<Multihash>) -> Result<u64, ColdError>;
+
+    /// As `Exchange::evict`, and waits for the end of the deletions.
+    async fn evict(&self, ticket: u64, packed: Vec<(Multihash, LogIndex)>) -> Result<Vec<Multihash>, ColdError>;
+
+    /// As `Exchange::want_compaction`.
+    async fn want_compaction(&self, through: LogIndex) -> Result<LogIndex, ColdError>;
+
+    /// Keeps later entries in the log, and so the copies of deleted blocks, until the result is dropped or an eviction needs a compaction.
+    fn hold_log(&self) -> Box<dyn Any + Send>;
+
+    /// The [parts](checkpoint_parts) of one state, no older than the call.
+    fn view(&self) -> BoxStream<'static, Result<CheckpointPart, RowError>>;
+
+    /// As [`view`](Self::view), with the [parts of an increment](increment_parts). The default reads all parts at once.
+    fn view_since(&self, since: LogIndex) -> BoxStream<'static, Result<CheckpointPart, RowError>> {
+        let parts = self.rows().export().map(|export| increment_parts(&export, since).collect());
+        Box::pin(stream::iter(parts.unwrap_or_else(|error| vec![Err(error)])))
+    }
+}
+
+/// A part of one state of the catalog.
+#[derive(Debug)]
+pub enum CheckpointPart {
+    /// Blocks that wait for a pack. All these parts come first.
+    Queued(Vec<Placed>),
+    /// A page of the dump.
+    Page(DumpPage),
+}
+
+/// The parts of a state, in order.
+pub fn checkpoint_parts<'a>(export: &'a Export<'_>) -> impl Iterator<Item = Result<CheckpointPart, RowError>> + 'a {
+    parts(export, export.dump())
+}
+
+/// As [`checkpoint_parts`], with the increment over the state at `since` in place of the dump.
+pub fn increment_parts<'a>(
+    export: &'a Export<'_>,
+    since: LogIndex,
+) -> impl Iterator<Item = Result<CheckpointPart, RowError>> + 'a {
+    parts(export, export.increment(since))
+}
+
+fn parts<'a>(
+    export: &'a Export<'_>,
+    pages: impl Iterator<Item = Result<DumpPage, RowError>> + 'a,
+) -> impl Iterator<Item = Result<CheckpointPart, RowError>> + 'a {
+    let queued = core::iter::successors(Some(export.queued(None)), |page| {
+        page.as_ref().ok()?.last().map(|last| export.queued(Some(last)))
+    });
+    queued.map(|page| page.map(CheckpointPart::Queued)).chain(pages.map(|page| page.map(CheckpointPart::Page)))
+}
+
+impl dyn Host + '_ {
+    /// The result of blocking work.
+    pub(crate) async fn aside<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, ColdError> {
+        let (done, result) = oneshot::channel();
+        self.run_aside(Box::new(move || drop(done.send(work())))).await;
+        result.await.map_err(|_| ColdError::Local("the node is stopping".into()))
+    }
+
+    /// Reads many records.
+    pub(crate) async fn scan<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&Rows) -> Result<T, RowError> + Send + 'static,
+    ) -> Result<T, ColdError> {
+        let rows = self.rows().clone();
+        Ok(self.aside(move || read(&rows)).await??)
+    }
+
+    /// Commits a command that the state is expected to allow.
+    ///
+    /// # Errors
+    /// [`ColdError::Outdated`] if the command is refused.
+    pub async fn change(&self, tier: &Tier, change: ColdChange) -> Result<Stamp, ColdError> {
+        self.commit(ColdCommand { tier: tier.id, change }).await?.ok_or(ColdError::Outdated)
+    }
+
+    pub(crate) fn seconds(&self) -> u64 {
+        self.now().as_secs()
+    }
+}

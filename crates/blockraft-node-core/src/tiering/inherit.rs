@@ -1,0 +1,89 @@
+//! A restored catalog records packs that are in its folder already. Only their indexes are read.
+//!
+//! In a takeover, the log advances past the id of each pack whose index lists a needed block, and `Inherit`, `Locate`
+//! and `Seal` record the pack. A repeated ordinary restore reuses the packs of its earlier attempt in the same way, but
+//! only after reading them back. If a restore skips more than 32 blocks, it records them as damaged packs without an
+//! object, which disappear once their blocks are uploaded again or deleted.
+
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_catalog::cold::{Amount, ColdChange, Offsets, Place, Stamp, Tier};
+use crate::packs::index::Index;
+use crate::packs::layout::{INDEXES, PACKS, PackId};
+use futures::{StreamExt, TryStreamExt, stream};
+
+use crate::tiering::error::ColdError;
+use crate::tiering::folder::origin_of;
+use crate::tiering::host::Host;
+
+/// Gives unpacked blocks their places in the packs whose keys `accepts`. `state` is the position of the checkpoint.
+///
+/// The blocks needn't be queued. A block is left as it is if it is only in packs without an intact index, or whose id the
+/// catalog can't take.
+///
+/// # Errors
+/// See [`ColdError`].
+pub async fn inherit(
+    host: &dyn Host,
+    tier: &Tier,
+    state: Stamp,
+    accepts: &(dyn Fn(&str) -> bool + Sync),
+) -> Result<(), ColdError> {
+    let folder = &host.folder(tier).await?;
+    let packs = folder.list(PACKS, |name| PackId::parse(name.strip_suffix(".car")?)).await?;
+    let indexes = folder.list(INDEXES, PackId::parse).await?;
+    let indexed = packs.into_iter().filter_map(|(object, bytes)| Some((object, bytes, *indexes.get(&object)?)));
+    let mut packs: Vec<_> = indexed.filter(|(object, ..)| accepts(&object.pack_key())).collect();
+    // Of several copies, the checkpoint most likely holds the last one before its state, or else the first after it.
+    packs.sort_by_key(|(object, ..)| (state < origin_of(*object).1, origin_of(*object).1.0.abs_diff(state.0)));
+    let read = |(object, bytes, index_bytes): (PackId, u64, u64)| async move {
+        let index = folder.read(&object.index_key(), 0..index_bytes).await?.unwrap_or_default();
+        Ok::<_, ColdError>((object, Index::decode(&index).ok().filter(|index| index.pack_bytes == bytes)))
+    };
+    let mut indexes = stream::iter(packs).map(read).buffered(READS_MAX);
+    while let Some((object, index)) = indexes.try_next().await? {
+        record(host, tier, object, index.unwrap_or_default()).await?;
+    }
+    Ok(())
+}
+
+async fn record(host: &dyn Host, tier: &Tier, object: PackId, mut index: Index) -> Result<(), ColdError> {
+    let (rows, (epoch, id)) = (host.rows(), origin_of(object));
+    let (mut written, mut offsets) = (Amount::default(), Vec::new());
+    // In key order, neighbouring lookups and writes share pages of the table.
+    index.blocks.sort_by_key(|(name, ..)| *name);
+    for blocks in index.blocks.chunks(LIST_LIMIT_MAX) {
+        let names: Vec<_> = blocks.iter().map(|(name, ..)| *name).collect();
+        let found = rows.visible_many(&names)?.value.into_iter().zip(rows.places(&names)?);
+        for (&(name, offset, length), (row, place)) in blocks.iter().zip(found) {
+            written.add(length);
+            if row.is_some_and(|row| row.length == length) && !matches!(place, Some(Place::Packed { .. })) {
+                offsets.push((name, offset));
+            }
+        }
+    }
+    let lead = id.index().0.saturating_sub(rows.state().position.index.0);
+    let Ok(length) = u32::try_from(index.pack_bytes) else { return Ok(()) };
+    if offsets.is_empty() || LEAD_MAX < lead {
+        return Ok(());
+    }
+    // Ids are positions in the log, so the new log has to pass this one.
+    for _ in 0..lead {
+        host.change(tier, ColdChange::WantCheckpoint).await?;
+    }
+    let (nonce, time) = (object.0 as u32, host.seconds());
+    match host.change(tier, ColdChange::Inherit { id, epoch, nonce, length, written, time }).await {
+        // A pack of another epoch has the same id.
+        Err(ColdError::Outdated) => return Ok(()),
+        opened => opened?,
+    };
+    for offsets in Offsets::lists(&offsets) {
+        host.change(tier, ColdChange::Locate(id, offsets)).await?;
+    }
+    host.change(tier, ColdChange::Seal(id)).await.map(drop)
+}
+
+/// Indexes that are read at a time.
+const READS_MAX: usize = 16;
+
+/// The most entries that are spent to reach the id of a pack.
+const LEAD_MAX: u64 = 1 << 24;

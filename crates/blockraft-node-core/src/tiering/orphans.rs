@@ -1,0 +1,55 @@
+//! The removal delay for objects that have no record in the catalog.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+
+use crate::packs::layout::{MANIFESTS, POINTS};
+
+/// The orphans of the last sweep. Listings have no timestamps, so the delay counts from when this process first saw one.
+#[derive(Debug, Default)]
+pub(crate) struct Orphans {
+    first_seen: BTreeMap<String, Duration>,
+    /// The number of adopted epochs whose saved states are known to be deleted.
+    pub(crate) cleared_epochs: usize,
+}
+
+impl Orphans {
+    /// Records the current orphans, and returns those that have waited for `delay`. `None` while a manifest still waits,
+    /// because it may need any of the others.
+    pub(crate) fn due(&mut self, mut keys: Vec<String>, now: Duration, delay: Duration) -> Option<Vec<String>> {
+        let first_seen = |key: &String| (key.clone(), self.first_seen.get(key).map_or(now, |time| now.min(*time)));
+        self.first_seen = keys.iter().map(first_seen).collect();
+        let waits = |key: &String| self.first_seen.get(key).is_none_or(|time| now.saturating_sub(*time) < delay);
+        if keys.iter().any(|key| is_manifest(key) && waits(key)) {
+            return None;
+        }
+        keys.retain(|key| !waits(key));
+        Some(keys)
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.first_seen.is_empty()
+    }
+}
+
+pub(crate) fn is_manifest(key: &str) -> bool {
+    key.starts_with(MANIFESTS) || key.starts_with(POINTS)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Duration, Orphans};
+
+    #[test]
+    fn each_orphan_waits_for_the_delay_and_for_all_manifests() {
+        let mut orphans = Orphans::default();
+        let mut due = |keys: &str, now| {
+            let keys = keys.split(' ').map(str::to_owned).collect();
+            orphans.due(keys, Duration::from_secs(now), Duration::from_secs(10)).map(|keys| keys.join(" "))
+        };
+        assert_eq!(due("packs/a", 100).unwrap(), "");
+        assert_eq!(due("packs/a packs/b", 110).unwrap(), "packs/a");
+        assert_eq!(due("packs/b points/c", 120), None);
+        assert_eq!(due("packs/a packs/b points/c", 130).unwrap(), "packs/b points/c");
+    }
+}

@@ -1,0 +1,109 @@
+//! What a member knows about the other users of its cluster's prefix.
+
+use core::time::Duration;
+
+use blockraft_catalog::{AsOf, RowError};
+use blockraft_types::LogIndex;
+use tokio::sync::watch;
+
+use crate::tiering::error::ColdError;
+use crate::tiering::host::Rows;
+use crate::tiering::replacement::Replacement;
+
+/// The result of a check of the prefix. The errors say what was found, and what to do.
+#[derive(Clone, Debug)]
+pub(crate) enum Ownership {
+    Sole,
+    /// A second cluster may need the objects, so nothing is deleted.
+    Shared(ColdError),
+    /// Another history has succeeded this one, so nothing is deleted, saved or evicted.
+    Replaced(ColdError),
+}
+
+impl Ownership {
+    pub(crate) fn require_sole(self) -> Result<(), ColdError> {
+        match self {
+            Self::Sole => Ok(()),
+            Self::Shared(error) | Self::Replaced(error) => Err(error),
+        }
+    }
+}
+
+/// The member's last result, which a failed check doesn't change, and a copy of the cluster's [`Replacement`].
+#[derive(Debug, Default)]
+pub(crate) struct KnownOwnership(watch::Sender<Known>);
+
+#[derive(Debug, Default)]
+struct Known {
+    has_started: bool,
+    /// Whether the member has caught up since the start, read the record, and tried to check the prefix that is in use.
+    is_informed: bool,
+    /// The attachment in which the catalog marks the cluster as replaced, and the state that was read.
+    recorded: (Option<u64>, LogIndex),
+    /// The attachment id, the time of the check, and its result.
+    last: Option<(u64, Duration, Ownership)>,
+}
+
+impl KnownOwnership {
+    pub(crate) fn get(&self, attachment: u64) -> Option<(Duration, Ownership)> {
+        let (id, time, ownership) = self.0.borrow().last.clone()?;
+        (id == attachment).then_some((time, ownership))
+    }
+
+    pub(crate) fn set(&self, attachment: u64, time: Duration, ownership: Ownership) {
+        self.0.send_modify(|known| known.last = Some((attachment, time, ownership)));
+    }
+
+    pub(crate) fn forget_result(&self) {
+        self.0.send_modify(|known| known.last = None);
+    }
+
+    /// The attachment in which this member's last check found the cluster replaced.
+    pub(crate) fn found_replaced_in(&self) -> Option<u64> {
+        if let Some((id, _, Ownership::Replaced(_))) = self.0.borrow().last { Some(id) } else { None }
+    }
+
+    /// The attachment in which the cluster was replaced, according to the record or to this member's last check.
+    pub(crate) fn replaced_in(&self) -> Option<u64> {
+        let (recorded, _) = self.0.borrow().recorded;
+        recorded.or_else(|| self.found_replaced_in())
+    }
+
+    /// Updates the copy of the record, which spares each write a catalog lookup.
+    pub(crate) fn read_record(&self, rows: &Rows) -> Result<(), RowError> {
+        let AsOf { position, value: record } = Replacement::read(rows)?;
+        let tier = if record.exists() { rows.tier()?.value } else { None };
+        let attachment = tier.filter(|tier| record.applies_to(tier)).map(|tier| tier.id);
+        self.0.send_modify(|known| {
+            if known.recorded.1 <= position.index {
+                known.recorded = (attachment, position.index);
+            }
+        });
+        Ok(())
+    }
+
+    pub(crate) fn mark_informed(&self) {
+        self.0.send_modify(|known| known.is_informed = true);
+    }
+
+    pub(crate) fn is_informed(&self) -> bool {
+        self.0.borrow().is_informed
+    }
+
+    pub(crate) async fn informed(&self) {
+        drop(self.0.subscribe().wait_for(|known| known.is_informed).await);
+    }
+
+    /// Records that the first check has ended or failed, or that the cluster has no bucket.
+    pub(crate) fn end_startup(&self) {
+        self.0.send_modify(|known| known.has_started = true);
+    }
+
+    pub(crate) fn has_started(&self) -> bool {
+        self.0.borrow().has_started
+    }
+
+    pub(crate) async fn started(&self) {
+        drop(self.0.subscribe().wait_for(|known| known.has_started).await);
+    }
+}

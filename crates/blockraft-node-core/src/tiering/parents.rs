@@ -1,0 +1,168 @@
+//! The choice of the stored state on which the next checkpoint or restore point builds.
+//!
+//! A checkpoint builds on the last checkpoint, and a point on the last point, so chains stay short. Each falls back on the
+//! other kind: the journal of a member that took a snapshot may not reach the last checkpoint.
+//!
+//! A checkpoint contains the full catalog only if:
+//!
+//! - the catalog is 256 KiB or smaller;
+//! - the accumulated changes are larger than the last full checkpoint, or 255 increments depend on it;
+//! - there were more than 8 million record changes since the last restore point;
+//! - a purge, forced recovery or catalog alarm occurred in between;
+//! - the leader received a snapshot after the last restore point;
+//! - the spare checkpoint is missing, or outdated and a day old;
+//! - a chunk of the previous catalog is missing or damaged. The leader checks every hour, but hashes only a sample.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use blockraft_objects::ErrorKind;
+use crate::packs::chunk;
+use crate::packs::layout::{CATALOGS, MANIFESTS, POINTS};
+use crate::packs::manifest::{self, Backup, Layer};
+use tracing::warn;
+
+use crate::tiering::error::ColdError;
+use crate::tiering::folder::{Folder, checkpoint_id};
+use crate::tiering::work::Round;
+
+/// The manifests of the newest checkpoint and point, as far as this leader knows them.
+#[derive(Debug, Default)]
+pub(crate) struct Parents {
+    pub(crate) checkpoint: Option<Backup>,
+    pub(crate) chunks: Chunks,
+    pub(crate) point: Option<Backup>,
+}
+
+impl Parents {
+    /// `None` if a full checkpoint is due.
+    pub(crate) async fn of_checkpoint(&mut self, round: &Round<'_>) -> Result<Option<Backup>, ColdError> {
+        let candidates = self.candidates(round).await?.map(|parent| parent.filter(|it| !is_outgrown(round, it)));
+        let Some(parent) = first_in_journal(round, candidates).await? else { return Ok(None) };
+        self.chunks.hash_sample(round, &[&parent]).await?;
+        self.chunks.if_intact(round, parent).await
+    }
+
+    /// `None` if a checkpoint has to come first.
+    pub(crate) async fn of_point(&mut self, round: &Round<'_>) -> Result<Option<Backup>, ColdError> {
+        let [checkpoint, point] = self.candidates(round).await?;
+        let layers_max = checkpoint.map_or(0, |it| it.layers().len()) + POINT_LAYERS_MAX;
+        let candidates = [point.filter(|it| it.layers().len() < layers_max), checkpoint];
+        let Some(below) = first_in_journal(round, candidates).await? else { return Ok(None) };
+        self.chunks.if_intact(round, below).await
+    }
+
+    /// The newest checkpoint of this epoch, and a later point with the same base.
+    async fn candidates(&mut self, round: &Round<'_>) -> Result<[Option<&Backup>; 2], ColdError> {
+        let tier = &round.tier;
+        let newest = tier.published().next_back().filter(|it| it.epoch == tier.epoch);
+        let Some((newest, history)) = newest.zip(tier.history) else { return Ok([None, None]) };
+        let folder = round.folder().await?;
+        if self.checkpoint.as_ref().is_none_or(|it| it.time != newest.time) {
+            self.checkpoint = find_manifest(&folder, MANIFESTS, &checkpoint_id(newest)).await?;
+        }
+        if history.newest.time <= newest.time {
+            self.point = None;
+        } else if self.point.as_ref().is_none_or(|it| it.time != history.newest.time) {
+            self.point = find_manifest(&folder, POINTS, &manifest::id(history.newest.time, tier.epoch.0)).await?;
+        }
+        let checkpoint = self.checkpoint.as_ref().filter(|it| history.begun.base <= it.base());
+        Ok([checkpoint, self.point.as_ref().filter(|it| Some(it.base()) == checkpoint.map(Backup::base))])
+    }
+}
+
+async fn first_in_journal(round: &Round<'_>, candidates: [Option<&Backup>; 2]) -> Result<Option<Backup>, ColdError> {
+    for parent in candidates {
+        if let Some(since) = parent.map(|it| it.position.index)
+            && round.host.scan(move |rows| rows.knows_changes(since)).await?
+        {
+            return Ok(parent.cloned());
+        }
+    }
+    Ok(None)
+}
+
+/// Checks catalog chunks, and remembers the keys of those with wrong bytes.
+#[derive(Debug, Default)]
+pub(crate) struct Chunks(BTreeSet<String>);
+
+impl Chunks {
+    /// The lengths of the stored chunks by key, without those that are known to be damaged.
+    pub(crate) async fn list(&mut self, folder: &Folder) -> Result<BTreeMap<String, u64>, ColdError> {
+        let mut listing = folder.list(CATALOGS, chunk::listed_key).await?;
+        self.0.retain(|key| listing.remove(key).is_some());
+        Ok(listing)
+    }
+
+    /// Hashes a random sample of the chunks that `states` need.
+    pub(crate) async fn hash_sample(&mut self, round: &Round<'_>, states: &[&Backup]) -> Result<(), ColdError> {
+        let distinct: BTreeSet<_> = states.iter().flat_map(|state| state.needed_chunks()).collect();
+        let (folder, mut all) = (round.folder().await?, Vec::from_iter(distinct));
+        let (first, mut sampled) = (round.host.random() as usize % all.len().max(1), 0);
+        all.rotate_left(first);
+        for (key, length, digest) in all {
+            let bytes = unless_refused(folder.read(&key, 0..length).await.map_err(ColdError::from))?;
+            if round.host.aside(move || manifest::digest(&bytes.unwrap_or_default())).await? == digest {
+                self.0.remove(&key);
+            } else {
+                self.0.insert(key);
+            }
+            sampled += length;
+            if SAMPLE_BYTES <= sampled {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// `None` if `parent` has lost a chunk, which all later states would lack too.
+    async fn if_intact(&mut self, round: &Round<'_>, parent: Backup) -> Result<Option<Backup>, ColdError> {
+        let folder = round.folder().await?;
+        let Some(lost) = parent.missing_chunk(&self.list(&folder).await?) else { return Ok(Some(parent)) };
+        folder.check_marker().await?;
+        warn!(state = parent.id, key = folder.path(&lost), "saved_state_damaged");
+        Ok(None)
+    }
+}
+
+/// Treats an object that the bucket refuses to return as lost, so that it can't block new checkpoints.
+pub(crate) fn unless_refused<T>(read: Result<Option<T>, ColdError>) -> Result<Option<T>, ColdError> {
+    match read {
+        Err(ColdError::Bucket(error)) if error.kind() == ErrorKind::Refused => Ok(None),
+        read => read,
+    }
+}
+
+fn is_outgrown(round: &Round<'_>, parent: &Backup) -> bool {
+    let layers = parent.layers();
+    let Some((dump, increments)) = layers.split_first() else { return true };
+    let bytes = |layer: &Layer| layer.chunks.iter().map(|(length, _)| length).sum::<u64>();
+    bytes(dump) <= increments.iter().map(bytes).sum::<u64>().max(round.policy.small_catalog_bytes)
+        || CHECKPOINT_LAYERS_MAX <= layers.len()
+        // The dump has the names of the purged blocks.
+        || dump.position.index < round.tier.purge_wanted.index()
+        // A purge drops the earlier checkpoints, so its own must be independent of each other.
+        || 1 < round.policy.checkpoints_kept && round.tier.purged < round.tier.purge_wanted
+}
+
+/// `None` if the manifest is missing or damaged.
+pub(crate) async fn find_manifest(folder: &Folder, subfolder: &str, id: &str) -> Result<Option<Backup>, ColdError> {
+    let found = folder.list(subfolder, |name| (name == id).then_some(())).await?.remove(&());
+    read_manifest(folder, subfolder, id, found.unwrap_or(0)).await
+}
+
+/// As [`find_manifest`], with a known length.
+pub(crate) async fn read_manifest(
+    folder: &Folder,
+    subfolder: &str,
+    id: &str,
+    length: u64,
+) -> Result<Option<Backup>, ColdError> {
+    Ok(folder.read(&format!("{subfolder}/{id}"), 0..length).await?.and_then(|bytes| Backup::decode(id, &bytes).ok()))
+}
+
+const SAMPLE_BYTES: u64 = 16 << 20;
+
+const CHECKPOINT_LAYERS_MAX: usize = 256;
+
+/// The layers of a point above those of its checkpoint.
+const POINT_LAYERS_MAX: usize = 128;

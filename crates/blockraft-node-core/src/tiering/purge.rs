@@ -1,0 +1,59 @@
+//! The leader ends a purge: no object of the bucket holds a block that was deleted before the request.
+//!
+//! The walk through the packs repacks and removes. This chore takes the checkpoints and restore points out of its way.
+
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_catalog::cold::{ColdChange, PackState, Stamp};
+use tracing::info;
+
+use crate::tiering::error::ColdError;
+use crate::tiering::expiry::expire;
+use crate::tiering::folder::pack_key;
+use crate::tiering::sweep::{Cause, has_checkpoint, sweep};
+use crate::tiering::work::{IDLE, Pause, Round};
+
+pub(crate) async fn round(round: &Round<'_>) -> Result<Pause, ColdError> {
+    let tier = &round.tier;
+    if tier.purge_wanted <= tier.purged {
+        return Ok(IDLE);
+    }
+    // The last change of a pack that has to go.
+    let (mut after, mut changed) = (Stamp::ZERO, None);
+    while after < tier.purge_wanted {
+        let page = round.host.scan(move |rows| rows.packs(after, LIST_LIMIT_MAX)).await?;
+        after = page.last().map_or(tier.purge_wanted, |last| last.id);
+        for pack in page.iter().filter(|pack| pack.id < tier.purge_wanted) {
+            if tier.purges(pack) && pack.needs_healing() {
+                return Err(ColdError::Damaged { key: pack_key(pack) });
+            }
+            if pack.state == PackState::Open || tier.purges(pack) && 0 < pack.live.blocks {
+                return Ok(IDLE);
+            }
+            changed = changed.max(tier.purges(pack).then_some(pack.changed));
+        }
+    }
+    let Some(changed) = changed else {
+        if !tier.adopted.is_empty() && !has_checkpoint(tier) {
+            return Ok(IDLE);
+        }
+        sweep(round, Cause::Purge).await?;
+        round.change(ColdChange::EndPurge(tier.purge_wanted)).await?;
+        info!("purged_bucket");
+        return Ok(IDLE);
+    };
+    // The first checkpoint after the request is full, so no layer keeps the names of the blocks.
+    let changed = if tier.history.is_some() { changed.max(Stamp::end_of(tier.purge_wanted.index())) } else { changed };
+    // Two independent checkpoints replace the old ones, so that one lost object can't destroy all saved states.
+    if round.policy.checkpoints_kept.clamp(1, 2) <= tier.published().filter(|it| changed < it.begun).count() {
+        round.delete_guard().await?;
+        for old in tier.published().filter(|checkpoint| checkpoint.begun < changed) {
+            round.change(ColdChange::DropCheckpoint(old.begun)).await?;
+        }
+        if tier.history.is_some_and(|history| history.oldest.stamp < changed) {
+            expire(round, u64::MAX).await?;
+        }
+    } else if tier.checkpoint_wanted < changed || tier.published().any(|it| tier.checkpoint_wanted < it.begun) {
+        round.change(ColdChange::WantCheckpoint).await?;
+    }
+    Ok(IDLE)
+}

@@ -1,0 +1,126 @@
+//! The leader packs the queued blocks, in the order of the log.
+
+use core::time::Duration;
+
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_catalog::Names;
+use blockraft_catalog::cold::{Backfill, ColdChange, Placed};
+use futures::TryStreamExt;
+use futures::stream::FuturesUnordered;
+use tokio::sync::Mutex;
+use tracing::info;
+
+use crate::tiering::backlog::PACKING;
+use crate::tiering::error::ColdError;
+use crate::tiering::folder::Folder;
+use crate::tiering::gather::Batches;
+use crate::tiering::upload::Uploader;
+use crate::tiering::work::{Pause, Round};
+
+#[derive(Debug, Default)]
+pub(crate) struct Packer {
+    /// The last block that was tried. Blocks before it are left in the queue only for lack of a copy.
+    after: Option<Placed>,
+    /// Since when the queue has blocks, or the last time that it was packed to its end.
+    waiting_since: Option<Duration>,
+}
+
+impl Packer {
+    pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
+        if round.tier.backfill != Backfill::Done {
+            return backfill(round).await;
+        }
+        if round.tier.queued.blocks == 0 {
+            *self = Self::default();
+            return Ok(1);
+        }
+        let since = *self.waiting_since.get_or_insert_with(|| round.host.now());
+        let is_overdue = round.has_passed(Some(since), round.policy.pack_delay);
+        if !is_overdue && !Uploader::is_full(&round.policy, round.tier.queued, 0) {
+            return Ok(1);
+        }
+        let _turn = round.work.queue_turn.lock().await;
+        let (batches, is_end) = next_batches(round, self.after, is_overdue).await?;
+        let last = batches.last().and_then(|batch| batch.last()).copied();
+        if last.is_some() {
+            upload(round, batches).await?;
+            (self.after, self.waiting_since) = (last, Some(if is_overdue { since } else { round.host.now() }));
+        }
+        if is_overdue && is_end {
+            *self = Self::default();
+            return Ok(1);
+        }
+        Ok(last.map_or(1, |_| 0))
+    }
+}
+
+/// Queues the next blocks from before the attachment.
+async fn backfill(round: &Round<'_>) -> Result<Pause, ColdError> {
+    let after = if let Backfill::Through(name) = round.tier.backfill { Some(name) } else { None };
+    let page = round.host.scan(move |rows| rows.list(after, LIST_LIMIT_MAX)).await?.value;
+    let names: Vec<_> = page.rows.iter().map(|(name, _)| *name).collect();
+    let names = Names::lists(&names).next().unwrap_or_default();
+    round.change(ColdChange::Enqueue(names, page.next.map_or(Backfill::Done, Backfill::Through))).await?;
+    Ok(0)
+}
+
+/// The blocks of the next packs, and whether they reach the end of the queue. The last pack needn't be full if the
+/// blocks are overdue.
+async fn next_batches(
+    round: &Round<'_>,
+    mut after: Option<Placed>,
+    is_overdue: bool,
+) -> Result<(Vec<Vec<Placed>>, bool), ColdError> {
+    let (mut batches, mut open, mut blocks) = (Vec::new(), Batches::default(), 0);
+    while batches.len() < ROUND_PACKS_MAX && (batches.is_empty() || blocks < ROUND_BLOCKS_MAX) {
+        let page = round.host.scan(move |rows| rows.contents(None, after.as_ref())).await?.value;
+        if page.is_empty() {
+            batches.extend((is_overdue || open.is_full(round)).then(|| open.take()).filter(|rest| !rest.is_empty()));
+            return Ok((batches, true));
+        }
+        (after, blocks) = (page.last().copied(), blocks + page.len());
+        batches.extend(page.into_iter().filter_map(|block| open.push(round, block)));
+    }
+    batches.truncate(ROUND_PACKS_MAX);
+    Ok((batches, false))
+}
+
+/// Fills a pack while the one before is uploaded. Packs are reserved in order, so that a reader can read ahead.
+async fn upload(round: &Round<'_>, batches: Vec<Vec<Placed>>) -> Result<(), ColdError> {
+    let (folder, filling) = (&round.folder().await?, &Mutex::new(()));
+    let (mut batches, mut uploads) = (batches.into_iter(), FuturesUnordered::new());
+    loop {
+        while uploads.len() < UPLOADS_MAX
+            && let Some(batch) = batches.next()
+        {
+            uploads.push(upload_one(round, folder, filling, batch));
+        }
+        if uploads.try_next().await?.is_none() {
+            return Ok(());
+        }
+        // On a slow link, the end of the round is far away.
+        if round.work.gauge.note(PACKING, None) {
+            info!(chore = PACKING, "bucket_chore_works");
+        }
+    }
+}
+
+async fn upload_one(
+    round: &Round<'_>,
+    folder: &Folder,
+    filling: &Mutex<()>,
+    batch: Vec<Placed>,
+) -> Result<(), ColdError> {
+    let turn = filling.lock().await;
+    let Some(reserved) = round.gather(folder, &batch).await?.reserved else { return Ok(()) };
+    drop(turn);
+    reserved.upload(round.host, &round.tier, folder).await.map(drop)
+}
+
+/// Packs in memory at a time.
+const UPLOADS_MAX: usize = 2;
+
+/// After so many packs or blocks, a checkpoint may take its turn.
+const ROUND_PACKS_MAX: usize = 16;
+
+const ROUND_BLOCKS_MAX: usize = 100_000;

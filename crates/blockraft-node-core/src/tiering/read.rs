@@ -1,0 +1,68 @@
+//! The read of a block from its pack.
+
+use core::ops::Range;
+
+use async_trait::async_trait;
+use blockraft_blocks::{Block, Multihash};
+use blockraft_catalog::cold::{Located, Pack};
+use bytes::Bytes;
+
+use crate::tiering::error::ColdError;
+use crate::tiering::folder::pack_key;
+use crate::tiering::gauge::Gauge;
+use crate::tiering::host::Rows;
+
+/// The packs of a cluster, perhaps behind a cache.
+#[async_trait]
+pub trait PackSource: Send + Sync {
+    /// The bytes of a range; `None` if the pack is missing or too short.
+    async fn bytes(&self, pack: &Pack, range: Range<u64>, attempt: Attempt) -> Result<Option<Bytes>, ColdError>;
+
+    /// The block, if the bytes hash to the name.
+    async fn verify(&self, name: Multihash, bytes: Bytes) -> Option<Block> {
+        Block::verify(name, bytes).ok()
+    }
+
+    /// Takes a read index, and waits until it is applied here.
+    async fn catch_up(&self) -> Result<(), ColdError>;
+}
+
+/// Whether a cache may answer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Attempt {
+    /// The cache may answer.
+    First,
+    /// The first answer was wrong.
+    Again,
+}
+
+/// The block from its pack, hashed. `None` if the block is in no pack: it is queued or absent.
+///
+/// # Errors
+/// The bucket failed, or the pack is damaged. A peer may still have a copy.
+pub async fn read(
+    source: &dyn PackSource,
+    rows: &Rows,
+    gauge: &Gauge,
+    name: Multihash,
+) -> Result<Option<Block>, ColdError> {
+    let mut failed = None;
+    while let Some(Located { pack, offset, length, .. }) = rows.located(&name)? {
+        let attempt = if failed == Some(pack.id) { Attempt::Again } else { Attempt::First };
+        let range = u64::from(offset)..u64::from(offset) + u64::from(length);
+        let bytes = source.bytes(&pack, range, attempt).await?;
+        if let Some(bytes) = bytes
+            && let Some(block) = source.verify(name, bytes).await
+        {
+            return Ok(Some(block));
+        }
+        // The block may have moved, and its old pack may be gone.
+        source.catch_up().await?;
+        if attempt == Attempt::Again && rows.located(&name)?.is_some_and(|now| now.pack.id == pack.id) {
+            gauge.suspect(pack.id);
+            return Err(ColdError::Damaged { key: pack_key(&pack) });
+        }
+        failed = Some(pack.id);
+    }
+    Ok(None)
+}

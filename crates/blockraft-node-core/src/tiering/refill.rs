@@ -1,0 +1,125 @@
+//! A member without a bound fetches the packed blocks that it lacks, as after a join or a restore.
+//!
+//! A first walk through the packs counts, and a second walk fetches. The copies are the only lasting state.
+//!
+//! If fetching would leave less free space than 1 GiB plus an eighth of the missing bytes, the member fetches nothing
+//! and reports the problem.
+
+use core::sync::atomic::Ordering;
+use core::time::Duration;
+
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_catalog::cold::{Pack, Stamp};
+use blockraft_objects::ErrorKind;
+
+use crate::tiering::error::ColdError;
+use crate::tiering::fetch_back::fetch_pack;
+use crate::tiering::work::{IDLE, Pause, Round};
+
+#[derive(Debug, Default)]
+pub(crate) struct Refiller {
+    /// The end of the last count, and the time until the next one.
+    counted: Option<(Duration, Duration)>,
+    /// The bytes that the second walk has yet to fetch.
+    wanted: u64,
+    /// The position of the second walk.
+    after: Stamp,
+    /// The adopted epochs at the last count.
+    adopted: usize,
+}
+
+impl Refiller {
+    /// Fetches the blocks of one pack.
+    pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
+        let is_due = self.counted.is_none_or(|(at, rest)| round.has_passed(Some(at), rest));
+        let is_outdated = round.work.gauge.current_lacking_bytes(round.host.rows()).is_none();
+        if is_due || is_outdated || self.adopted != round.tier.adopted.len() {
+            self.count(round).await?;
+        }
+        if self.wanted == 0 {
+            return Ok(IDLE);
+        }
+        // Nothing would evict these copies from a full disk.
+        if round.member.free_bytes().await.is_some_and(|free| free < self.wanted + self.wanted / 8 + SPARE_BYTES) {
+            return Err(ColdError::Local(
+                "no room for all packed blocks: enlarge the disk, or set `local_bytes`".into(),
+            ));
+        }
+        let after = self.after;
+        let Some(pack) = round.host.scan(move |rows| rows.packs(after, 1)).await?.pop() else {
+            (self.after, self.wanted) = (Stamp::ZERO, 0);
+            return Ok(IDLE);
+        };
+        let before = if is_wanted(round, &pack) { lacking(round, pack.id).await? } else { 0 };
+        if before == 0 {
+            self.after = pack.id;
+            return Ok(0);
+        }
+        let fetched = fetch_pack(round, &mut None, pack.id).await;
+        let gained = before.saturating_sub(lacking(round, pack.id).await?);
+        self.wanted = self.wanted.saturating_sub(gained);
+        if let Some(bytes) = &mut *round.work.gauge.lacking_bytes.lock() {
+            *bytes = bytes.saturating_sub(gained);
+        }
+        // An archived pack mustn't keep the walk from the others.
+        let is_refused = matches!(&fetched, Err(ColdError::Bucket(error)) if error.kind() == ErrorKind::Refused);
+        if fetched.is_ok() || is_refused && round.folder().await?.check_marker().await.is_ok() {
+            self.after = pack.id;
+        }
+        fetched.map(|_| 0)
+    }
+
+    async fn count(&mut self, round: &Round<'_>) -> Result<(), ColdError> {
+        if self.counted.is_none() {
+            // A snapshot brings no packed block.
+            round.member.catch_up().await?;
+        }
+        let snapshots = round.host.rows().installed_snapshots();
+        let (begun, mut after, mut all, mut wanted) = (round.host.now(), Stamp::ZERO, 0, 0);
+        loop {
+            let packs = round.host.scan(move |rows| rows.packs(after, LIST_LIMIT_MAX)).await?;
+            let Some(last) = packs.last() else { break };
+            after = last.id;
+            for pack in packs.iter().filter(|pack| 0 < pack.live.blocks) {
+                let bytes = lacking(round, pack.id).await?;
+                all += bytes;
+                wanted += if is_wanted(round, pack) { bytes } else { 0 };
+            }
+        }
+        *round.work.gauge.lacking_bytes.lock() = Some(all);
+        round.work.gauge.counted_snapshots.store(snapshots, Ordering::SeqCst);
+        let now = round.host.now();
+        // The upper bound is for a clock that jumps.
+        let rest = (100 * now.saturating_sub(begun)).min(REST_MAX).max(round.policy.beat * RECOUNT_BEATS);
+        let after = if self.wanted == 0 { Stamp::ZERO } else { self.after };
+        *self = Self { counted: Some((now, rest)), wanted, after, adopted: round.tier.adopted.len() };
+        Ok(())
+    }
+}
+
+/// The leader heals damaged packs, and a takeover copies nothing before its adoption.
+fn is_wanted(round: &Round<'_>, pack: &Pack) -> bool {
+    !pack.is_damaged && !round.tier.borrows(pack)
+}
+
+/// The bytes of a pack's blocks without a local copy. The empty block counts as one byte.
+async fn lacking(round: &Round<'_>, id: Stamp) -> Result<u64, ColdError> {
+    let (mut after, mut bytes) = (None, 0);
+    loop {
+        let page = round.host.scan(move |rows| rows.contents(Some(id), after.as_ref())).await?.value;
+        let Some(last) = page.last() else { return Ok(bytes) };
+        after = Some(*last);
+        for blocks in page.chunks(LIST_LIMIT_MAX) {
+            let has = round.member.has_copies(&blocks.iter().map(|block| block.name).collect::<Vec<_>>()).await?;
+            let missing = blocks.iter().zip(has).filter(|(_, has)| !has);
+            bytes += missing.map(|(block, _)| u64::from(block.length.max(1))).sum::<u64>();
+        }
+    }
+}
+
+/// What stays free for puts: twice the store's default reserve.
+const SPARE_BYTES: u64 = 1 << 30;
+
+const RECOUNT_BEATS: u32 = 600;
+
+const REST_MAX: Duration = Duration::from_secs(24 * 60 * 60);

@@ -1,0 +1,135 @@
+//! Each member tries the bucket, and tells the others through the log how it fares.
+
+use core::time::Duration;
+
+use blockraft_catalog::Label;
+use blockraft_catalog::cold::{ColdChange, Phase, Report, Stamp, Tier};
+use blockraft_catalog::label::LABEL_BYTES_MAX;
+use tracing::{info, warn};
+
+use crate::tiering::copy_check;
+use crate::tiering::error::ColdError;
+use crate::tiering::folder::pack_key;
+use crate::tiering::ownership::Ownership;
+use crate::tiering::work::{IDLE, Pause, Round};
+
+#[derive(Debug, Default)]
+pub(crate) struct Reporter {
+    /// The question for which every kind of request has worked.
+    proved: Option<Stamp>,
+    /// When the bucket was last tried, and the failure then.
+    tried: Option<(Duration, Option<String>)>,
+    reported_at: Option<Duration>,
+}
+
+impl Reporter {
+    pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
+        let (tier, node, gauge) = (&round.tier, round.member.node(), &round.work.gauge);
+        if let Some(moved) = tier.moved() {
+            return self.report_copy(round, &moved).await;
+        }
+        let suspects = gauge.take_suspects();
+        for &id in &suspects {
+            if let Some(pack) =
+                round.host.rows().pack(id)?.value.filter(|pack| !pack.is_damaged && 0 < pack.live.blocks)
+            {
+                warn!(key = pack_key(&pack), "pack_damaged");
+                round.change(ColdChange::MarkDamaged(id)).await?;
+            }
+        }
+        let reported = tier.report_of(node);
+        let failure = self.try_bucket(round, reported.is_none()).await;
+        let is_ready = match tier.phase {
+            Phase::Detaching => *round.work.fetched_back.lock() == Some(tier.since),
+            _ => self.proved == Some(tier.since) || tier.is_ready(node),
+        };
+        let report = Report { node, is_ready, trouble: failure.or_else(|| gauge.trouble()).map(shortened) };
+        let gist =
+            |report: &Report| (report.is_ready, report.trouble.as_ref().map(|it| it.as_str().starts_with(REPLACED)));
+        let may_reword = round.has_passed(self.reported_at, round.policy.beat * REWORD_BEATS);
+        if reported.is_none_or(|old| gist(old) != gist(&report) || *old != report && may_reword) {
+            round.change(ColdChange::Report(tier.since, report)).await?;
+            self.reported_at = Some(round.host.now());
+        }
+        Ok(if tier.phase == Phase::Attached { IDLE } else { 1 })
+    }
+
+    /// Checks the copy once for each question.
+    async fn report_copy(&mut self, round: &Round<'_>, moved: &Tier) -> Result<Pause, ColdError> {
+        let node = round.member.node();
+        if round.tier.report_of(node).is_some() {
+            // A takeover of the old folder still gets its answer.
+            self.try_bucket(round, false).await;
+            return Ok(1);
+        }
+        let failure = copy_check::check(round, moved).await.err().map(|error| format!("{error}; "));
+        let (is_ready, trouble) = (failure.is_none(), Some(shortened(failure.unwrap_or_default() + MOVING)));
+        round.change(ColdChange::Report(round.tier.since, Report { node, is_ready, trouble })).await.map(|_| 1)
+    }
+
+    /// The failure of the last try.
+    async fn try_bucket(&mut self, round: &Round<'_>, is_asked: bool) -> Option<String> {
+        let (tried_at, failure) = self.tried.clone().unzip();
+        let has_failed = failure.clone().flatten().is_some();
+        let beats = if has_failed { RETRY_BEATS } else { CHECK_BEATS };
+        if !is_asked && !round.has_passed(tried_at, round.policy.beat * beats) {
+            return failure.flatten();
+        }
+        let tried = async {
+            let folder = round.folder().await?;
+            if !is_asked {
+                folder.answer_call(round.tier.epoch).await?;
+            }
+            match self.proved == Some(round.tier.since) && !has_failed {
+                true => folder.check_marker().await,
+                false => folder.probe(round.member.node(), round.host.random()).await,
+            }
+        };
+        let failure = tried.await.err();
+        if let Some(error @ ColdError::TakenOver { .. }) = &failure {
+            round.work.gauge.ownership.set(round.tier.id, round.host.now(), Ownership::Replaced(error.clone()));
+        }
+        let is_replaced = round.work.gauge.replaced_in() == Some(round.tier.id);
+        let failure = failure.map(|error| match error {
+            error if is_replaced && !matches!(error, ColdError::TakenOver { .. }) => format!("{REPLACED}: {error}"),
+            error => error.to_string(),
+        });
+        match failure {
+            Some(_) => round.work.gauge.failed(),
+            None => self.proved = Some(round.tier.since),
+        }
+        self.tried = Some((round.host.now(), failure.clone()));
+        failure
+    }
+}
+
+/// The leader ends a detachment once every member has all blocks.
+pub(crate) async fn end_detachment(round: &Round<'_>) -> Result<Pause, ColdError> {
+    if round.member.members().into_iter().all(|node| round.tier.is_ready(node)) {
+        round.change(ColdChange::Detach(round.tier.since)).await?;
+        info!("detached_bucket");
+    }
+    Ok(1)
+}
+
+/// Messages begin with the object and end with the cure, so the middle goes.
+fn shortened(text: String) -> Label {
+    Label::new(text.as_str()).unwrap_or_else(|_| {
+        let head = text.get(..text.floor_char_boundary(LABEL_BYTES_MAX / 3)).unwrap_or_default();
+        let tail = text.get(text.ceil_char_boundary(text.len() - LABEL_BYTES_MAX * 2 / 3 + 3)..).unwrap_or_default();
+        Label::new(format!("{head}…{tail}")).unwrap_or_default()
+    })
+}
+
+const REPLACED: &str = "this cluster was replaced, and refuses writes. A new check of the bucket failed";
+
+const MOVING: &str = "uploads pause until `blockraft bucket move` succeeds, or `bucket attach` cancels it";
+
+/// The beats between two looks at the marker: half a minute by default.
+const CHECK_BEATS: u32 = 300;
+
+/// The beats between two tries of a bucket that fails.
+const RETRY_BEATS: u32 = 20;
+
+/// The beats until another text of the same trouble is worth an entry.
+const REWORD_BEATS: u32 = 600;

@@ -1,0 +1,80 @@
+//! The leader reads each pack now and then, and hashes its live blocks.
+//!
+//! The pack that was checked longest ago is first. A missing or corrupt pack is marked as damaged, whether a read, an
+//! eviction, a listing or this scrub finds it. `blockraft scrub` detects only missing and truncated packs: each member
+//! requests the last byte of every pack in use.
+
+use core::time::Duration;
+use std::collections::BTreeSet;
+
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_catalog::cold::{ColdChange, Pack, Stamp};
+
+use crate::tiering::error::ColdError;
+use crate::tiering::gather::spans;
+use crate::tiering::work::{IDLE, Pause, Round};
+
+#[derive(Debug, Default)]
+pub(crate) struct Scrubber {
+    /// The position of the walk that fills `due`; zero between walks.
+    after: Stamp,
+    /// The packs that have waited longest, by the time of their last check. That time is in the catalog, so a new leader
+    /// goes on in the same order.
+    due: BTreeSet<(u64, Stamp)>,
+    /// The oldest check that the walk has met.
+    oldest: Option<u64>,
+}
+
+impl Scrubber {
+    /// Looks through a page of packs, or checks the pack that has waited longest.
+    pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
+        let Some(interval) = round.policy.scrub_interval else { return Ok(IDLE) };
+        let is_old = |pack: &Pack| round.has_passed(Some(Duration::from_secs(pack.checked)), interval);
+        let is_in_use = |pack: &Pack| 0 < pack.live.blocks && !pack.is_damaged;
+        let is_due = |pack: &Pack| is_in_use(pack) && is_old(pack);
+        let after = self.after;
+        if after != Stamp::ZERO || self.due.is_empty() {
+            let page = round.host.scan(move |rows| rows.packs(after, LIST_LIMIT_MAX)).await?;
+            self.after = page.last().filter(|_| page.len() == LIST_LIMIT_MAX).map_or(Stamp::ZERO, |pack| pack.id);
+            self.due.extend(page.iter().filter(|pack| is_due(pack)).map(|pack| (pack.checked, pack.id)));
+            self.oldest = page.iter().filter(|pack| is_in_use(pack)).map(|pack| pack.checked).chain(self.oldest).min();
+            while DUE_MAX < self.due.len() {
+                self.due.pop_last();
+            }
+            if self.after != Stamp::ZERO {
+                return Ok(if self.due.is_empty() { IDLE } else { 1 });
+            }
+            *round.work.gauge.oldest_check.lock() = self.oldest.take();
+        }
+        let Some((_, id)) = self.due.pop_first() else { return Ok(IDLE) };
+        let Some(pack) = round.host.rows().pack(id)?.value.filter(is_due) else { return Ok(0) };
+        let change = match is_whole(round, pack.id).await? {
+            true => ColdChange::MarkChecked(pack.id, round.host.seconds()),
+            false => ColdChange::MarkDamaged(pack.id),
+        };
+        round.change(change).await.map(|_| if self.due.is_empty() { IDLE } else { 0 })
+    }
+}
+
+async fn is_whole(round: &Round<'_>, id: Stamp) -> Result<bool, ColdError> {
+    let (folder, mut after) = (round.folder().await?, None);
+    loop {
+        let page = round.host.scan(move |rows| rows.contents(Some(id), after.as_ref())).await?.value;
+        let Some(last) = page.last() else { return Ok(true) };
+        after = Some(*last);
+        for span in spans(&page) {
+            let begun = round.host.now();
+            if round.read_packed(&folder, span).await?.iter().any(Option::is_none) {
+                return Ok(false);
+            }
+            let bytes =
+                span.first().zip(span.last()).map_or(0, |(one, last)| last.at - one.at + u64::from(last.length));
+            let micros = bytes.saturating_mul(1_000_000) / round.policy.scrub_rate(round.tier.pack_bytes);
+            let spent = round.host.now().saturating_sub(begun);
+            round.member.sleep(Duration::from_micros(micros).saturating_sub(spent)).await;
+        }
+    }
+}
+
+/// The packs that are checked between two walks.
+const DUE_MAX: usize = 10_000;

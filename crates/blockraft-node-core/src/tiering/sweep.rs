@@ -1,0 +1,263 @@
+//! The leader compares the bucket with the catalog: it marks missing packs, and removes objects without a record.
+//!
+//! An object without a record waits for the deletion delay, counted from when this process first listed it. Only a
+//! purge deletes it immediately.
+//!
+//! After a forced recovery, eviction waits until the recorded packs have been compared with the bucket, and unrecorded
+//! and unfinished packs have been searched for missing blocks. Those packs are kept until the epoch's first checkpoint.
+//! Before an unrecorded pack is deleted, the chosen copies of its blocks are verified. Until `bucket adopt`, the
+//! cluster rejects a purge, doesn't rewrite intact old packs, and neither caches nor evicts their blocks.
+
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_catalog::cold::{ColdChange, Epoch, Pack, PackState, Place, Stamp, Tier};
+use crate::packs::index::Index;
+use crate::packs::layout::{CATALOGS, INDEXES, MANIFESTS, PACKS, POINTS, PackId};
+use crate::packs::manifest;
+use blockraft_types::LogIndex;
+use tracing::{info, warn};
+
+use crate::tiering::error::{ColdError, Refusals};
+use crate::tiering::expiry::unused_chunks;
+use crate::tiering::folder::{Folder, checkpoint_id, epoch_of, object_of, origin_of, pack_key};
+use crate::tiering::gather::{Batches, spans};
+use crate::tiering::orphans::is_manifest;
+use crate::tiering::upload::Filling;
+use crate::tiering::work::{IDLE, Pause, Round};
+
+#[derive(Debug, Default)]
+pub(crate) struct Sweeper {
+    swept_at: Option<Duration>,
+    /// The adopted epochs at that time, and whether the present epoch had a checkpoint.
+    saw: (usize, bool),
+}
+
+/// Why the bucket is swept.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Cause {
+    /// No object is removed while a pack needs healing: an operator may find the last copy of a block there.
+    Time,
+    /// Orphans don't wait for the removal delay.
+    Purge,
+}
+
+impl Sweeper {
+    pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
+        let beats = if 0 < round.tier.damaged_packs { DAMAGED_BEATS } else { SWEEP_BEATS };
+        let adopted = round.tier.adopted.len();
+        let saw = (adopted, 0 < adopted && has_checkpoint(&round.tier));
+        let mut interval = round.policy.beat * beats;
+        if !round.work.orphans.lock().is_empty() {
+            interval = interval.min(round.policy.removal_delay);
+        }
+        if round.tier.is_in_doubt || saw != self.saw || round.has_passed(self.swept_at, interval) {
+            sweep(round, Cause::Time).await?;
+            *self = Self { swept_at: Some(round.host.now()), saw };
+        }
+        Ok(IDLE)
+    }
+}
+
+/// Whether a checkpoint of the present epoch proves that the cluster needs no unrecorded object of an earlier epoch.
+pub(crate) fn has_checkpoint(tier: &Tier) -> bool {
+    tier.published().any(|checkpoint| checkpoint.epoch == tier.epoch)
+}
+
+/// Whether the pack may hold the only copy of a queued block: its upload may have ended in the history before a forced
+/// recovery, without this catalog.
+pub(crate) fn may_have_unplaced_blocks(tier: &Tier, pack: &Pack) -> bool {
+    let lacks_places = pack.state == PackState::Open || pack.dead_since == Some(pack.id);
+    lacks_places && pack.epoch != tier.epoch && !has_checkpoint(tier)
+}
+
+pub(crate) async fn sweep(round: &Round<'_>, cause: Cause) -> Result<(), ColdError> {
+    let folder = round.folder().await?;
+    folder.check_marker().await?;
+    folder.update_notices(&round.tier).await?;
+    let mut packs = folder.list(PACKS, |name| PackId::parse(name.strip_suffix(".car")?)).await?;
+    let mut indexes = folder.list(INDEXES, PackId::parse).await?;
+    // The records are read after the listing, and no earlier than the state of the round.
+    let (mut after, mut unfinished) = (Stamp::ZERO, BTreeMap::new());
+    loop {
+        let page = round.host.scan(move |rows| rows.packs(after, LIST_LIMIT_MAX)).await?;
+        let Some(last) = page.last() else { break };
+        after = last.id;
+        for pack in &page {
+            // A takeover may have chosen another copy of a block than the one that the original kept, and an
+            // outdated mirror may have a block only in a pack that was repacked since.
+            let has_spares = (is_inherited(&round.tier, pack) || pack.live.blocks == 0) && pack.dead_since.is_some();
+            if has_spares || may_have_unplaced_blocks(&round.tier, pack) {
+                unfinished.extend(indexes.get_key_value(&object_of(pack)).map(|(object, length)| (*object, *length)));
+            }
+            indexes.remove(&object_of(pack));
+            if packs.remove(&object_of(pack)) != Some(pack.length.into()) && 0 < pack.live.blocks && !pack.is_damaged {
+                confirm_missing(round, &folder, pack).await?;
+            }
+        }
+    }
+    let is_recovering = !has_checkpoint(&round.tier) && 0 < round.tier.former.len() + round.tier.adopted.len();
+    if !is_recovering && round.tier.holder().is_some() {
+        for (object, length) in indexes.iter().filter(|(it, _)| round.tier.adopted.contains(&origin_of(**it).0)) {
+            check_chosen_copies(round, &folder, *object, *length).await?;
+        }
+    }
+    if is_recovering || 0 < round.tier_now()?.0.damaged_packs {
+        rescue(round, &folder, &unfinished).await?;
+        rescue(round, &folder, &indexes).await?;
+    }
+    if round.tier.is_in_doubt {
+        round.change(ColdChange::Surveyed(round.tier.epoch)).await?;
+    }
+    if is_recovering {
+        return Ok(());
+    }
+    let is_orphan = |object: &PackId| {
+        let (epoch, id) = origin_of(*object);
+        // A later pack may have a record that this member has yet to apply.
+        if epoch == round.tier.epoch { id <= round.seen } else { round.tier.owns(epoch) }
+    };
+    let packs = packs.into_keys().filter(is_orphan).map(PackId::pack_key);
+    let orphans = packs.chain(indexes.into_keys().filter(is_orphan).map(PackId::index_key)).collect();
+    match remove_orphans(round, &folder, orphans, cause).await {
+        // The check of the prefix reports this, and repeating the sweep wouldn't help.
+        Err(ColdError::Shared { .. }) if cause == Cause::Time => Ok(()),
+        removed => removed,
+    }
+}
+
+/// Removes the `orphans` among the packs and indexes, and the saved states that have no record.
+async fn remove_orphans(
+    round: &Round<'_>,
+    folder: &Folder,
+    mut orphans: Vec<String>,
+    cause: Cause,
+) -> Result<(), ColdError> {
+    for subfolder in [CATALOGS, POINTS, MANIFESTS] {
+        let names =
+            folder.list(subfolder, |name| is_stale(&round.tier, subfolder, name).then(|| name.to_owned())).await?;
+        orphans.extend(names.into_keys().map(|name| format!("{subfolder}/{name}")));
+    }
+    if cause == Cause::Time && 0 < round.tier_now()?.0.damaged_packs {
+        if !orphans.iter().any(|key| is_manifest(key)) {
+            round.work.orphans.lock().cleared_epochs = round.tier.adopted.len();
+        }
+        return Ok(());
+    }
+    let guard = round.delete_guard().await?;
+    let delay = if cause == Cause::Purge { Duration::ZERO } else { round.policy.removal_delay };
+    let Some(orphans) = round.work.orphans.lock().due(orphans, round.host.now(), delay) else { return Ok(()) };
+    let mut refusals = Refusals::default();
+    // Manifests go first, and one that stays keeps the rest.
+    for key in orphans.iter().rev() {
+        let delete = guard.delete(key);
+        if key.starts_with(MANIFESTS) { delete.await } else { refusals.attempt(delete).await }?;
+    }
+    round.work.orphans.lock().cleared_epochs = round.tier.adopted.len();
+    for key in unused_chunks(&round.tier, folder).await? {
+        refusals.attempt(guard.delete(&key)).await?;
+    }
+    refusals.end()?;
+    if !orphans.is_empty() {
+        info!(objects = orphans.len(), "removed_orphans");
+    }
+    Ok(())
+}
+
+fn is_inherited(tier: &Tier, pack: &Pack) -> bool {
+    tier.holder().is_some() && pack.epoch != tier.epoch
+}
+
+/// Reads the copies that a takeover has preferred to those in `spare`, and marks their packs if they are damaged. The
+/// original may have made the spare to heal them.
+async fn check_chosen_copies(
+    round: &Round<'_>,
+    folder: &Folder,
+    spare: PackId,
+    index_bytes: u64,
+) -> Result<(), ColdError> {
+    let (index, tier) =
+        (folder.read(&spare.index_key(), 0..index_bytes).await?.unwrap_or_default(), round.tier.clone());
+    let chosen = round.host.scan(move |rows| {
+        let mut chosen = Vec::new();
+        for (name, ..) in Index::decode(&index).unwrap_or_default().blocks {
+            if let Some(at) = rows.located(&name)?.filter(|at| is_inherited(&tier, &at.pack) && !at.pack.is_damaged) {
+                let place = Place::Packed { pack: at.pack.id, offset: at.offset, needed: LogIndex::ZERO };
+                chosen.push(place.of(name, at.length));
+            }
+        }
+        chosen.sort_by_key(|block| (block.pack, block.at));
+        Ok(chosen)
+    });
+    let chosen = chosen.await?;
+    for span in spans(&chosen) {
+        let is_damaged = round.read_packed(folder, span).await?.iter().any(Option::is_none);
+        if is_damaged && let Some(pack) = span.first().and_then(|block| block.pack) {
+            round.change(ColdChange::MarkDamaged(pack)).await?;
+        }
+    }
+    Ok(())
+}
+
+/// A listing may be older than the pack.
+async fn confirm_missing(round: &Round<'_>, folder: &Folder, pack: &Pack) -> Result<(), ColdError> {
+    if !folder.has(pack).await? {
+        warn!(key = folder.path(&pack_key(pack)), "pack_missing");
+        round.change(ColdChange::MarkDamaged(pack.id)).await?;
+    }
+    Ok(())
+}
+
+/// Whether the name of a manifest or a chunk belongs to a checkpoint that has no record and never will.
+fn is_stale(tier: &Tier, subfolder: &str, name: &str) -> bool {
+    let Some(id) = name.split('.').next().and_then(manifest::parse_id) else { return false };
+    let Some(Epoch(epoch)) = epoch_of(&id) else { return false };
+    // Points and layers outlast the records of their checkpoints. Those of the present epoch expire.
+    let has_layers = tier.history.is_some() && tier.checkpoints.iter().any(|it| it.epoch == Epoch(epoch));
+    let expires = tier.history.is_some() && Epoch(epoch) == tier.epoch;
+    if subfolder != MANIFESTS && expires || subfolder == CATALOGS && has_layers {
+        return false;
+    }
+    // Ids sort by time.
+    let is_begun = Epoch(epoch) != tier.epoch || id <= manifest::id(tier.checkpoint_time, epoch);
+    tier.owns(Epoch(epoch)) && is_begun && tier.checkpoints.iter().all(|checkpoint| checkpoint_id(checkpoint) != id)
+}
+
+/// Packs blocks anew from packs in which they have no place: the blocks of damaged packs, and queued blocks, whose copies a
+/// full follower may have dropped before its forced recovery.
+async fn rescue(round: &Round<'_>, folder: &Folder, indexes: &BTreeMap<PackId, u64>) -> Result<(), ColdError> {
+    for (&object, length) in indexes {
+        let index = folder.read(&object.index_key(), 0..*length).await?.unwrap_or_default();
+        let wanted = round.host.scan(move |rows| {
+            let (mut wanted, mut names) = (Vec::new(), BTreeSet::new());
+            for (name, offset, length) in Index::decode(&index).unwrap_or_default().blocks {
+                let is_visible = rows.visible(&name)?.value.is_some_and(|row| row.length == length);
+                if is_visible && rows.located(&name)?.is_none_or(|at| at.pack.is_damaged) && names.insert(name) {
+                    let place = Place::Packed { pack: origin_of(object).1, offset, needed: LogIndex::ZERO };
+                    wanted.push(place.of(name, length));
+                }
+            }
+            Ok(wanted)
+        });
+        let mut open = Batches::default();
+        let mut batches: Vec<_> = wanted.await?.into_iter().filter_map(|block| open.push(round, block)).collect();
+        batches.push(open.take());
+        for batch in batches {
+            let mut filling = Filling::new(batch.iter().map(|block| block.length));
+            for span in spans(&batch) {
+                filling.extend(round.read_ranges(folder, &object.pack_key(), span).await?.into_iter().flatten());
+            }
+            if let Some(reserved) = round.work.uploader.reserve(round.host, &round.tier, filling, round.seen).await? {
+                reserved.upload(round.host, &round.tier, folder).await?;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Six hours by default.
+const SWEEP_BEATS: u32 = 216_000;
+
+/// Ten minutes by default.
+const DAMAGED_BEATS: u32 = 6_000;

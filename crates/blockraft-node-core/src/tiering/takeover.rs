@@ -1,0 +1,185 @@
+//! A new cluster takes the folder of another one: it calls that cluster, and then removes its marker.
+//!
+//! The restore first writes a probe object and waits 45 seconds. A running member of the original deletes the probe,
+//! and the restore aborts. Otherwise the restore writes its marker to `holders/`, deletes all other markers, and
+//! records the existing packs in its catalog. Only blocks that are in no pack are copied. After a forced recovery,
+//! `bucket adopt` writes the same probe, with its epoch inside, and only members of other epochs delete it.
+//!
+//! A takeover follows these rules, which mutation tests cite as in `takeover rule 1`:
+//!
+//! 1. **A cluster reads its marker before every PUT and DELETE.** A DELETE that arrives after a takeover was therefore
+//!    decided before it, while the restored state still protected its packs. Safety doesn't depend on the probe, which
+//!    only avoids fencing off a live cluster.
+//! 2. **A takeover writes its marker before deleting the others.** Of two concurrent takeovers, at least one sees the
+//!    other.
+//! 3. **A takeover starts an epoch later than every timestamp in the prefix**, so the newest manifest is the new
+//!    cluster's.
+//! 4. **All copies of a block stay available until adoption.** The takeover may choose a pack that a delayed DELETE
+//!    then removes, and the sweep recovers those blocks from the other packs.
+
+use core::time::Duration;
+use std::collections::BTreeSet;
+
+use blockraft_catalog::Label;
+use blockraft_catalog::cold::{ColdChange, Epoch};
+use crate::packs::forks::{FORKS, origins, parse_fork};
+use crate::packs::layout::{CATALOGS, CLUSTER_MARKER, HOLDERS, MANIFESTS, PACKS, POINTS, PackId};
+use crate::packs::manifest;
+use bytes::Bytes;
+use futures::future::BoxFuture;
+
+use crate::tiering::error::ColdError;
+use crate::tiering::folder::{CALL, Folder, PROBES, epoch_of, origin_of};
+
+/// How long a takeover waits for a sign of the original.
+#[derive(Clone, Copy, Debug)]
+pub struct Hearing {
+    /// The time for each call. Members look for a call every 300 [beats](crate::tiering::ColdPolicy::beat).
+    pub time: Duration,
+    /// Waits.
+    pub sleep: fn(Duration) -> BoxFuture<'static, ()>,
+}
+
+impl Folder {
+    /// Makes this folder's marker the only one, so that no other cluster writes or deletes here. From then on, the
+    /// folder keeps a copy of each block of the checkpoint or point `id`. Returns the change for the new catalog.
+    ///
+    /// # Errors
+    /// [`ColdError::InUse`] if another cluster shows a sign of life. That cluster keeps the folder.
+    /// [`ColdError::Outdated`] if the folder lacks the manifest of `id`.
+    pub async fn take_over(&self, id: &str, epoch: Epoch, hearing: Hearing) -> Result<ColdChange, ColdError> {
+        if self.is_answered(hearing).await? {
+            return Err(ColdError::InUse { folder: self.name.clone() });
+        }
+        self.check_manifest(id).await?;
+        // The put precedes the listing: of two takeovers, at least one sees and removes the other's marker.
+        self.mark().await?;
+        let holders = self.names(HOLDERS).await?.into_iter().map(|name| format!("{HOLDERS}/{name}"));
+        for marker in holders.chain([CLUSTER_MARKER.to_owned()]).filter(|marker| *marker != self.marker) {
+            self.delete_signal(&marker).await?;
+        }
+        // A manifest goes before its packs. So no DELETE that is still under way takes a block's last copy.
+        self.check_manifest(id).await?;
+        self.check_marker().await?;
+        self.note_fork(id, epoch).await?;
+        self.succession(epoch).await
+    }
+
+    /// Deletes the marker of the cluster that took this prefix over, so that its original can attach again.
+    ///
+    /// # Errors
+    /// That cluster still runs, may have deleted objects of the original, or has saved a state and `accepts_loss` is false.
+    /// Nothing was changed then.
+    #[doc(hidden)]
+    pub async fn undo_takeover(&self, hearing: Hearing, accepts_loss: bool) -> Result<(), ColdError> {
+        let refusal = |reason: &str| Err(ColdError::Local(format!("nothing was changed, because {reason}")));
+        let holders = self.names(HOLDERS).await?;
+        let Some(holder) = holders.first() else { return refusal("no takeover holds this prefix: check the address") };
+        let Some(epoch) = epoch_of(holder).filter(|_| holders.len() == 1) else {
+            return refusal("several clusters or an unknown one claim this prefix: use `blockraft backup restore`");
+        };
+        if self.is_answered(hearing).await? {
+            return refusal("the new cluster is running: stop all its members permanently");
+        }
+        let mut states = self.list(MANIFESTS, manifest::parse_id).await?;
+        states.extend(self.list(POINTS, manifest::parse_id).await?);
+        // A forced recovery of the new cluster keeps its marker, under another epoch.
+        let mut forks = origins(self.list(FORKS, parse_fork).await?.into_keys());
+        let (origin, mut epochs) = (forks.remove(&epoch.0), vec![epoch]);
+        let is_of = |epochs: &[Epoch], id: &str| epoch_of(id).is_some_and(|it| epochs.contains(&it));
+        while let Some(next) = forks.iter().find(|(_, id)| is_of(&epochs, id)).map(|(next, _)| *next) {
+            forks.remove(&next);
+            epochs.push(Epoch(next));
+        }
+        let has_saved = states.keys().any(|id| is_of(&epochs, id));
+        // There is no notice if an earlier release made the takeover, or if the takeover failed early.
+        let mut is_intact = origin.map_or(!has_saved, |id| states.contains_key(&id));
+        for epoch in epochs {
+            is_intact &= !self.has_adopted(epoch).await?;
+        }
+        if !is_intact {
+            return refusal(
+                "the new cluster has run `bucket adopt`, or may have, so the original's blocks may be gone: keep the \
+                 new cluster, or use `blockraft backup restore`",
+            );
+        }
+        if has_saved && !accepts_loss {
+            return refusal(
+                "the new cluster has run, and the original lacks its writes: copy what you need with `blockraft backup \
+                 restore`, then add --accept-data-loss",
+            );
+        }
+        self.delete_unmarked(&format!("{HOLDERS}/{holder}")).await
+    }
+
+    /// Whether a takeover began `epoch`. It has checked for running members, and removed their marker.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn was_taken_over_in(&self, epoch: Epoch) -> bool {
+        self.marker.strip_prefix(HOLDERS).and_then(|name| epoch_of(name.trim_start_matches('/'))) == Some(epoch)
+    }
+
+    /// The change that begins `epoch` after all epochs and times in the folder.
+    async fn succession(&self, epoch: Epoch) -> Result<ColdChange, ColdError> {
+        let of_pack = |name: &str| {
+            let (epoch, id) = origin_of(PackId::parse(name.strip_suffix(".car")?)?);
+            (id.index().0 < ENTRIES_MAX).then_some(epoch)
+        };
+        // Chunks precede their manifest, which may still be under way.
+        let ids = self.list(CATALOGS, |name| manifest::parse_id(name.split('.').next()?)).await?;
+        let mut epochs: BTreeSet<Epoch> = self.list(PACKS, of_pack).await?.into_keys().collect();
+        epochs.extend(ids.keys().filter_map(|id| epoch_of(id)));
+        let label = |text: &str| Label::new(text).map_err(|error| ColdError::Local(error.to_string()));
+        Ok(ColdChange::TakeOver {
+            folder: label(&self.name)?,
+            holder: label(self.marker.rsplit('/').next().unwrap_or_default())?,
+            epoch,
+            former: epochs.into_iter().take(EPOCHS_MAX).collect(),
+            time: ids.last_key_value().map_or(0, |(id, _)| time_of(id)),
+        })
+    }
+
+    /// Leaves a call, and tells whether a member deletes it in time.
+    async fn is_answered(&self, Hearing { time, sleep }: Hearing) -> Result<bool, ColdError> {
+        if time.is_zero() {
+            return Ok(false);
+        }
+        let key = format!("{PROBES}/{CALL}");
+        self.put_unmarked(&key, Bytes::from_static(b"\n")).await?;
+        let mut left = time;
+        let mut is_answered = false;
+        while !left.is_zero() && !is_answered {
+            sleep(left.min(LOOK_PAUSE)).await;
+            left = left.saturating_sub(LOOK_PAUSE);
+            is_answered = !self.names(PROBES).await?.contains(CALL);
+        }
+        self.delete_unmarked(&key).await?;
+        Ok(is_answered)
+    }
+
+    async fn check_manifest(&self, id: &str) -> Result<(), ColdError> {
+        let is_there = self.read(&format!("{MANIFESTS}/{id}"), 0..1).await?.is_some()
+            || self.read(&format!("{POINTS}/{id}"), 0..1).await?.is_some();
+        if is_there { Ok(()) } else { Err(ColdError::Outdated) }
+    }
+
+    async fn names(&self, folder: &str) -> Result<BTreeSet<String>, ColdError> {
+        Ok(self.list(folder, |name| Some(name.to_owned())).await?.into_keys().collect())
+    }
+}
+
+/// The time in an id, found bit by bit: ids sort by time.
+fn time_of(id: &str) -> u64 {
+    let bits = (0..TIME_BITS).rev().map(|bit| 1 << bit);
+    bits.fold(0, |time, bit| if manifest::id(time | bit, 0).as_str() <= id { time | bit } else { time })
+}
+
+/// Seconds up to a year with four digits.
+const TIME_BITS: u32 = 37;
+
+const LOOK_PAUSE: Duration = Duration::from_secs(1);
+
+/// No log is so long. The random name of a backup's pack seldom passes for a smaller position.
+const ENTRIES_MAX: u64 = 1 << 40;
+
+const EPOCHS_MAX: usize = 1_024;

@@ -1,0 +1,133 @@
+//! The path of one pack into the bucket.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use blockraft_blocks::{Block, HashCode, Multihash};
+use blockraft_catalog::cold::{Amount, ColdChange, Offsets, Pack, Stamp, Tier};
+use crate::packs::index::Index;
+use crate::packs::pack::{BLOCKS_MAX, HEAD_BYTES_MAX, OpenPack};
+use bytes::Bytes;
+use parking_lot::Mutex;
+
+use crate::tiering::error::ColdError;
+use crate::tiering::folder::{Folder, object_of};
+use crate::tiering::host::Host;
+use crate::tiering::policy::ColdPolicy;
+
+/// Stores packs, and knows the packs that are under way.
+#[derive(Debug, Default)]
+pub struct Uploader {
+    nonces: Arc<Mutex<BTreeSet<u32>>>,
+}
+
+/// The blocks of a pack, in memory.
+#[derive(Debug)]
+pub(crate) struct Filling {
+    pack: Option<OpenPack>,
+    capacity: usize,
+    written: Amount,
+    names: BTreeSet<Multihash>,
+}
+
+/// A pack with a record in the catalog, before its upload.
+#[derive(Debug)]
+pub(crate) struct Reserved {
+    pack: Pack,
+    bytes: Bytes,
+    index: Index,
+    _under_way: UnderWay,
+}
+
+#[derive(Debug)]
+struct UnderWay(Arc<Mutex<BTreeSet<u32>>>, u32);
+
+impl Uploader {
+    /// Whether a pack with `amount` is closed before a block of `next` bytes.
+    #[must_use]
+    pub fn is_full(policy: &ColdPolicy, amount: Amount, next: u32) -> bool {
+        let full = policy.full_pack_bytes();
+        0 < amount.blocks && (full <= amount.bytes || full < next.into() || BLOCKS_MAX as u64 <= amount.blocks)
+    }
+
+    /// Stores visible blocks as one pack, and gives them their places. Close packs as [`is_full`](Self::is_full) says.
+    ///
+    /// # Errors
+    /// See [`ColdError`].
+    pub async fn store(&self, host: &dyn Host, tier: &Tier, blocks: Vec<Block>) -> Result<(), ColdError> {
+        let (folder, seen) = (host.folder(tier).await?, Stamp::end_of(host.rows().state().position.index));
+        let mut filling = Filling::new(blocks.iter().map(|block| block.bytes().len() as u32));
+        filling.extend(blocks);
+        let Some(reserved) = self.reserve(host, tier, filling, seen).await? else { return Ok(()) };
+        reserved.upload(host, tier, &folder).await.map(drop)
+    }
+
+    /// Opens a pack for blocks that were visible at `seen` or later; `None` without blocks.
+    pub(crate) async fn reserve(
+        &self,
+        host: &dyn Host,
+        tier: &Tier,
+        Filling { pack, written, .. }: Filling,
+        seen: Stamp,
+    ) -> Result<Option<Reserved>, ColdError> {
+        let Some((bytes, index)) = pack.map(OpenPack::close) else { return Ok(None) };
+        let (nonce, length, time) = (host.random(), bytes.len() as u32, host.seconds());
+        self.nonces.lock().insert(nonce);
+        let _under_way = UnderWay(Arc::clone(&self.nonces), nonce);
+        let id = host.change(tier, ColdChange::Reserve { nonce, length, written, seen, time }).await?;
+        let pack = host.rows().pack(id)?.value.ok_or(ColdError::Outdated)?;
+        Ok(Some(Reserved { pack, bytes, index, _under_way }))
+    }
+
+    /// Whether this process is at work on an open pack.
+    pub(crate) fn is_uploading(&self, pack: &Pack) -> bool {
+        self.nonces.lock().contains(&pack.nonce)
+    }
+}
+
+impl Filling {
+    /// Room for blocks with these lengths.
+    pub(crate) fn new(lengths: impl Iterator<Item = u32>) -> Self {
+        let capacity = lengths.map(|length| length as usize + HEAD_BYTES_MAX).sum::<usize>() + 2 * HEAD_BYTES_MAX;
+        Self { pack: None, capacity, written: Amount::default(), names: BTreeSet::new() }
+    }
+
+    /// Takes each block once: a delete and a put between two pages of the queue list a block twice.
+    pub(crate) fn extend(&mut self, blocks: impl IntoIterator<Item = Block>) {
+        for block in blocks.into_iter().filter(|block| self.names.insert(*block.multihash())) {
+            self.written.add(block.bytes().len() as u32);
+            match &mut self.pack {
+                Some(pack) => pack.push(block),
+                None => self.pack = Some(OpenPack::new(block, self.capacity)),
+            }
+        }
+    }
+}
+
+impl Reserved {
+    /// Uploads the pack, reads it back, and records the places of its blocks. Returns the id of the pack.
+    pub(crate) async fn upload(self, host: &dyn Host, tier: &Tier, folder: &Folder) -> Result<Stamp, ColdError> {
+        let Self { pack, bytes, index, _under_way } = self;
+        let (object, digest) = (object_of(&pack), |bytes: Bytes| move || Multihash::of(HashCode::Blake3, &bytes));
+        // With a digest, the pack and the read pack needn't be in memory together.
+        let written = host.aside(digest(bytes.clone())).await?;
+        folder.put(&object.pack_key(), bytes).await?;
+        folder.put(&object.index_key(), index.encode()).await?;
+        let stored = folder.read(&object.pack_key(), 0..pack.length.into()).await?;
+        if host.aside(digest(stored.unwrap_or_default())).await? != written {
+            return Err(ColdError::NotStored { key: folder.path(&object.pack_key()) });
+        }
+        let offsets: Vec<_> = index.blocks.into_iter().map(|(name, offset, _)| (name, offset)).collect();
+        for offsets in Offsets::lists(&offsets) {
+            host.change(tier, ColdChange::Locate(pack.id, offsets)).await?;
+        }
+        host.change(tier, ColdChange::Seal(pack.id)).await?;
+        Ok(pack.id)
+    }
+}
+
+impl Drop for UnderWay {
+    fn drop(&mut self) {
+        self.0.lock().remove(&self.1);
+    }
+}
