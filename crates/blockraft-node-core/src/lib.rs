@@ -10,6 +10,7 @@
 //! | [`tiering`] | tiered storage: packing, eviction, cold reads, checkpoints and pack removal |
 //! | [`packs`] | the object formats of tiered storage and backups |
 
+pub mod member;
 pub mod tiering;
 pub mod keeper;
 pub mod packs;

@@ -11,8 +11,8 @@ use blockraft_blocks::{Block, Cid, Multihash};
 use blockraft_catalog::{
     AsOf, CatalogReader, GraphOutcome, Names, Outcome, Owner, OwnerChange, ReferenceChange, RequestCommand, Uploads,
 };
-use blockraft_member::consistency::Consistency;
-use blockraft_member::write_error::WriteError;
+use blockraft_node_core::member::consistency::Consistency;
+use blockraft_node_core::member::write_error::WriteError;
 use blockraft_types::{ImportId, LogIndex, SessionId};
 use tokio::sync::{Mutex, RwLock};
 use tokio::time::sleep;

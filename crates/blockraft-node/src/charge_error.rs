@@ -2,7 +2,7 @@
 
 use blockraft_catalog::ForeignRecord;
 use blockraft_input::size::human;
-use blockraft_member::write_error::WriteError;
+use blockraft_node_core::member::write_error::WriteError;
 use thiserror::Error;
 
 use crate::gc::owner_garbage::{DELAYED_QUOTAS_MAX, WASTE_QUOTAS_MAX};

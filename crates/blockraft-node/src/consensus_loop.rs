@@ -21,7 +21,7 @@ use blockraft_driver::{
     StartError, StateMachine,
 };
 use blockraft_log::LogStore;
-use blockraft_member::inline_pending::InlinePending;
+use blockraft_node_core::member::inline_pending::InlinePending;
 use tokio::time::{Instant, sleep, sleep_until};
 use tracing::trace;
 

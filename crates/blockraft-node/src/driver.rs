@@ -2,7 +2,7 @@
 
 use blockraft_blocks::VouchedBlock;
 use blockraft_driver::DriverHandle;
-use blockraft_member::machine::CatalogMachine;
+use blockraft_node_core::member::machine::CatalogMachine;
 use blockraft_peers::Requests;
 
 use crate::plane::group_gate::GroupGate;

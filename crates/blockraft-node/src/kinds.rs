@@ -8,7 +8,7 @@ use blockraft_blocks::error_kind::ErrorKind::{
 };
 use blockraft_blocks::error_kind::first_kind;
 use blockraft_blocks::error_kinds;
-use blockraft_member::write_error::{Obstacle, WriteError};
+use blockraft_node_core::member::write_error::{Obstacle, WriteError};
 
 use crate::charge_error::ChargeError;
 use crate::cold::admin::BucketError;
@@ -171,7 +171,7 @@ mod tests {
     use blockraft_blocks::error_kind::ErrorKind;
     use blockraft_files::mutable::FolderError;
     use blockraft_files::{AccessError, AddError};
-    use blockraft_member::write_error::{Obstacle, WriteError};
+    use blockraft_node_core::member::write_error::{Obstacle, WriteError};
 
     use super::error_kind;
     use crate::folders::root::FoldersError;

@@ -163,10 +163,10 @@ pub use blockraft_node_core::payloads::status::StoreStatus;
 pub use blockraft_node_core::payloads::{Debt, Reserve};
 #[doc(hidden)]
 pub use blockraft_files::{MemoryBudget, Parked, Reservation};
-pub use blockraft_member::config::{Identity, NodeConfig, NodeLimits, Origin};
-pub use blockraft_member::consistency::Consistency;
-pub use blockraft_member::start_error::StartError;
-pub use blockraft_member::write_error::{Obstacle, WriteError};
+pub use blockraft_node_core::member::config::{Identity, NodeConfig, NodeLimits, Origin};
+pub use blockraft_node_core::member::consistency::Consistency;
+pub use blockraft_node_core::member::start_error::StartError;
+pub use blockraft_node_core::member::write_error::{Obstacle, WriteError};
 pub use blockraft_peers::HeardStarts;
 pub use blockraft_transport::CertificateEnds;
 pub use blockraft_protocol::client::ClusterTime;

@@ -2,8 +2,8 @@
 
 use blockraft_catalog::{GraphOutcome, Owner, OwnerChange, OwnerRecord, OwnerUpdate, PinPage, RequestCommand};
 use blockraft_input::shell::ShellCommand;
-use blockraft_member::consistency::Consistency;
-use blockraft_member::write_error::WriteError;
+use blockraft_node_core::member::consistency::Consistency;
+use blockraft_node_core::member::write_error::WriteError;
 use blockraft_types::{Position, Turn};
 use blockraft_protocol::client::owner::GRANTS_MAX;
 use thiserror::Error;

@@ -9,8 +9,8 @@ use blockraft_blocks::{HashCode, Multihash};
 #[doc(hidden)]
 pub use blockraft_catalog::settings_records::Head;
 use blockraft_catalog::{AsOf, CatalogReader, Label, Reference};
-use blockraft_member::consistency::Consistency;
-use blockraft_member::freshness::Moment;
+use blockraft_node_core::member::consistency::Consistency;
+use blockraft_node_core::member::freshness::Moment;
 use blockraft_types::LogIndex;
 use blockraft_protocol::client::SettingStatus;
 use tokio::time::{Interval, MissedTickBehavior, interval};

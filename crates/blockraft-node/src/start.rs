@@ -11,15 +11,15 @@ use blockraft_driver::high_water::HighWaterMarks;
 use blockraft_driver::{DriverConfig, DriverParts, TimedLog};
 use blockraft_node_core::payloads::{Input, Status};
 use blockraft_log::LogStore;
-use blockraft_member::applied_feed::AppliedFeed;
-use blockraft_member::assembly::{Assembly, Ground};
-use blockraft_member::config::{Identity, NodeConfig, NodeLimits, Origin};
-use blockraft_member::decoded::DecodedBodies;
-use blockraft_member::freshness::Freshness;
-use blockraft_member::inline_pending::InlinePending;
-use blockraft_member::replay::Spoken;
-use blockraft_member::start_error::StartError;
-use blockraft_member::write_batch;
+use blockraft_node_core::member::applied_feed::AppliedFeed;
+use blockraft_node_core::member::assembly::{Assembly, Ground};
+use blockraft_node_core::member::config::{Identity, NodeConfig, NodeLimits, Origin};
+use blockraft_node_core::member::decoded::DecodedBodies;
+use blockraft_node_core::member::freshness::Freshness;
+use blockraft_node_core::member::inline_pending::InlinePending;
+use blockraft_node_core::member::replay::Spoken;
+use blockraft_node_core::member::start_error::StartError;
+use blockraft_node_core::member::write_batch;
 use blockraft_peers::guarded::Guarded;
 use blockraft_peers::{
     GuardedOutbox, ReadIndexAsker, RemovalFence, Requests, RollbackGuard, confirm_rounds, keep_addresses, log_outages,

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use blockraft_protocol::health::{ClockOffset, NoReport, Observation, Observations, ReadyFacts, Verdict};
-use blockraft_member::consistency::Consistency;
+use blockraft_node_core::member::consistency::Consistency;
 use blockraft_transport::{ConnectFailure, PeerStatus};
 use blockraft_types::NodeId;
 use blockraft_protocol::client::{MemberReport, StoreHealth};

@@ -1,7 +1,7 @@
 //! The cluster version, as this node has applied it.
 
 use blockraft_catalog::ClusterVersion;
-use blockraft_member::write_error::WriteError;
+use blockraft_node_core::member::write_error::WriteError;
 use tokio::time::timeout;
 
 use crate::node::Node;

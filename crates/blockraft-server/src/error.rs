@@ -4,7 +4,7 @@ use core::fmt;
 use std::error::Error;
 
 use blockraft_log_rocksdb::OpenError;
-use blockraft_member::lost_tail::LostTailError;
+use blockraft_node_core::member::lost_tail::LostTailError;
 use blockraft_types::{LogIndex, NodeId};
 use thiserror::Error;
 

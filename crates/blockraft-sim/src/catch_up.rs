@@ -10,7 +10,7 @@ use blockraft_catalog::SessionLimits;
 use blockraft_core::Config;
 use blockraft_driver::ReplicaOptions;
 use blockraft_driver::config::CompactionPolicy;
-use blockraft_member::consistency::Consistency;
+use blockraft_node_core::member::consistency::Consistency;
 use blockraft_types::{LogIndex, MembershipChange, NodeId};
 use bytes::Bytes;
 

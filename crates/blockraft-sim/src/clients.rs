@@ -2,8 +2,8 @@
 
 use blockraft_blocks::{Block, HashCode, Multihash};
 use blockraft_catalog::{GraphOutcome, Outcome, Settled};
-use blockraft_member::consistency::Consistency;
-use blockraft_member::write_course::Done;
+use blockraft_node_core::member::consistency::Consistency;
+use blockraft_node_core::member::write_course::Done;
 use blockraft_types::{Position, SessionId};
 
 use crate::chance::Chance;

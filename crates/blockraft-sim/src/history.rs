@@ -2,7 +2,7 @@
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::RowPage;
-use blockraft_member::consistency::Consistency;
+use blockraft_node_core::member::consistency::Consistency;
 use blockraft_types::{LogIndex, Position};
 
 use crate::law::{Law, Verdict, demand};

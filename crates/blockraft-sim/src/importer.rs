@@ -2,7 +2,7 @@
 
 use blockraft_blocks::{Block, Codec, Multihash};
 use blockraft_catalog::{Command, GraphCommand, GraphOutcome, Links, Names, Outcome, PinMode, Vertex};
-use blockraft_member::write_course::Done;
+use blockraft_node_core::member::write_course::Done;
 use blockraft_types::{ImportId, LogIndex};
 
 use crate::chance::Chance;

@@ -13,9 +13,9 @@ use core::fmt::Display;
 use blockraft_catalog::MemoryTable;
 use blockraft_driver::high_water::{HighWaterMark, HighWaterMarks};
 use blockraft_log::MemoryDisk;
-use blockraft_member::config::Identity;
-use blockraft_member::lost_tail::LostTailError;
-use blockraft_member::start_error::StartError;
+use blockraft_node_core::member::config::Identity;
+use blockraft_node_core::member::lost_tail::LostTailError;
+use blockraft_node_core::member::start_error::StartError;
 use blockraft_types::{BootNonce, Membership, NodeId};
 
 use crate::block_disk::BlockDisk;

@@ -40,7 +40,7 @@ pub(crate) const LISTED_IN: [(fn(Option<&str>), &[&str]); 12] = [
     (blockraft_node_core::payloads::planted::choose, blockraft_node_core::payloads::planted::ALL),
     (blockraft_protocol::health::planted::choose, blockraft_protocol::health::planted::ALL),
     (blockraft_node_core::keeper::planted::choose, blockraft_node_core::keeper::planted::ALL),
-    (blockraft_member::planted::choose, blockraft_member::planted::ALL),
+    (blockraft_node_core::member::planted::choose, blockraft_node_core::member::planted::ALL),
     (blockraft_node::planted::choose, blockraft_node::planted::ALL),
     (blockraft_peers::planted::choose, blockraft_peers::planted::ALL),
     (crate::planted::choose, crate::planted::ALL),

@@ -7,8 +7,8 @@ use std::collections::VecDeque;
 use blockraft_catalog::{
     Command, GraphCommand, GraphOutcome, ImportHolder, NewPin, PinId, PinPhase, RequestCommand, Target,
 };
-use blockraft_member::pin_course::{Filled, PinAnswer, PinCourse, Step};
-use blockraft_member::write_course::Done;
+use blockraft_node_core::member::pin_course::{Filled, PinAnswer, PinCourse, Step};
+use blockraft_node_core::member::write_course::Done;
 use blockraft_types::{SessionId, Turns};
 
 use crate::chance::Chance;

@@ -3,7 +3,7 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use blockraft_blocks::Multihash;
-use blockraft_member::consistency::Consistency;
+use blockraft_node_core::member::consistency::Consistency;
 
 use crate::bucket::climate::Climate;
 use crate::chance::Chance;

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use blockraft_catalog::Settled;
-use blockraft_member::write_course::Done;
+use blockraft_node_core::member::write_course::Done;
 use blockraft_types::{LogIndex, Sequence, SessionId, Turns};
 
 use crate::chance::Chance;

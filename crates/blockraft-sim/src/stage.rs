@@ -8,7 +8,7 @@ use core::time::Duration;
 
 use blockraft_catalog::{Outcome, RowPage, StepLimits};
 use blockraft_log::Anchor;
-use blockraft_member::write_course::Done;
+use blockraft_node_core::member::write_course::Done;
 use blockraft_transport::Bulk;
 use blockraft_types::{EntryHead, LogIndex, Membership, Message, NodeId, Position, Term};
 

@@ -6,8 +6,8 @@ mod upkeep;
 use blockraft_blocks::{HashCode, Multihash};
 use blockraft_catalog::batch::{self, BatchLimits};
 use blockraft_catalog::{Command, Outcome, Request, Row, RowPage, SessionLimits, Settled, StepLimits};
-use blockraft_member::consistency::Consistency;
-use blockraft_member::write_course::Done;
+use blockraft_node_core::member::consistency::Consistency;
+use blockraft_node_core::member::write_course::Done;
 use blockraft_types::{
     BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, LogIndex, Position, Sequence, SessionId, Term, Turn,
 };

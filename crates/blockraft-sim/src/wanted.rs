@@ -2,7 +2,7 @@
 
 use blockraft_blocks::{Block, Multihash};
 use blockraft_catalog::{Command, GraphCommand, RequestCommand};
-use blockraft_member::consistency::Consistency;
+use blockraft_node_core::member::consistency::Consistency;
 use blockraft_types::Turn;
 
 /// An operation requested by a client.

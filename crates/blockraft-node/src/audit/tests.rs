@@ -6,7 +6,7 @@ use std::sync::Arc;
 use blockraft_blocks::{Block, HashCode, MemoryStore};
 use blockraft_catalog::{ClusterVersion, MemoryTable, Table};
 use blockraft_log::MemoryDisk;
-use blockraft_member::config::{Identity, NodeConfig};
+use blockraft_node_core::member::config::{Identity, NodeConfig};
 use blockraft_table::{Change, KeyRange, WriteBatch};
 use blockraft_transport::{Network, Peer, Transport};
 use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};

@@ -7,7 +7,7 @@ use blockraft_catalog::cold::{ColdChange, ColdCommand, Pack, Phase, Stamp, Tier}
 use blockraft_catalog::{Label, RowError};
 use blockraft_node_core::tiering::{ColdError, ColdPolicy, Folder, Rows};
 use blockraft_input::shell::ShellCommand;
-use blockraft_member::consistency::Consistency;
+use blockraft_node_core::member::consistency::Consistency;
 use blockraft_types::NodeId;
 use blockraft_protocol::client::{BucketOperation, BucketStatus};
 use futures::future::{BoxFuture, join};

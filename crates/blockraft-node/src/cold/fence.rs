@@ -10,7 +10,7 @@ use blockraft_catalog::cold::Tier;
 use blockraft_catalog::{AnyCommand, GraphCommand, Request, batch};
 use blockraft_node_core::tiering::{Gauge, Rows};
 use blockraft_log::LogReader;
-use blockraft_member::write_error::{Obstacle, WriteError};
+use blockraft_node_core::member::write_error::{Obstacle, WriteError};
 use blockraft_types::{GroupId, LogIndex};
 use tokio::time::{Instant, timeout, timeout_at};
 

@@ -15,7 +15,7 @@ use blockraft_node_core::tiering::{
 };
 use blockraft_node_core::payloads::Exchange;
 use blockraft_node_core::payloads::ticket::CheckTicket;
-use blockraft_member::config::Identity;
+use blockraft_node_core::member::config::Identity;
 use blockraft_types::{ClusterId, LogIndex, NodeId, Role};
 use futures::future::join;
 use futures::stream::{self, BoxStream};

@@ -7,7 +7,7 @@
 use core::time::Duration;
 
 use blockraft_catalog::cold::{ColdChange, ColdCommand, HistoryChange, Phase, Tier};
-use blockraft_member::consistency::Consistency;
+use blockraft_node_core::member::consistency::Consistency;
 use tokio::time::{sleep, timeout};
 use tracing::warn;
 

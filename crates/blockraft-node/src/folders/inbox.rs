@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use blockraft_catalog::{PinId, Vertex};
 use blockraft_files::AccessError;
 use blockraft_files::mutable::{Change, FolderError, FolderPath, WriteOptions};
-use blockraft_member::write_error::WriteError;
+use blockraft_node_core::member::write_error::WriteError;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};

@@ -7,8 +7,8 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_catalog::{Label, ReferenceChange, Reserved, Target};
-use blockraft_member::consistency::Consistency;
-use blockraft_member::write_error::WriteError;
+use blockraft_node_core::member::consistency::Consistency;
+use blockraft_node_core::member::write_error::WriteError;
 use blockraft_types::{LogIndex, NodeId};
 use tokio::sync::OwnedMutexGuard;
 use tokio::time::{Instant, timeout_at};

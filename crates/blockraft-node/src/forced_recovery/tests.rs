@@ -6,10 +6,10 @@ use std::sync::Arc;
 use blockraft_blocks::{Block, BlockStore, HashCode, MemoryStore};
 use blockraft_driver::forced_recovery::{Plan, RecoveryRefusal, Succession, TERMS_AHEAD};
 use blockraft_log::LogStore;
-use blockraft_member::config::{Identity, NodeConfig};
-use blockraft_member::consistency::Consistency;
-use blockraft_member::lost_tail::LostTailError;
-use blockraft_member::start_error::StartError;
+use blockraft_node_core::member::config::{Identity, NodeConfig};
+use blockraft_node_core::member::consistency::Consistency;
+use blockraft_node_core::member::lost_tail::LostTailError;
+use blockraft_node_core::member::start_error::StartError;
 use blockraft_types::{BootNonce, ClusterId, GroupId, Incarnation, Membership, NodeId, Term};
 
 use super::{RecoverError, Stopped, SurveyError};

@@ -5,8 +5,8 @@ use std::collections::VecDeque;
 
 use blockraft_catalog::PinId;
 use blockraft_node_core::keeper::Guard;
-use blockraft_member::ages::Ages;
-use blockraft_member::freshness::Moment;
+use blockraft_node_core::member::ages::Ages;
+use blockraft_node_core::member::freshness::Moment;
 use blockraft_types::LogIndex;
 use parking_lot::Mutex;
 use tokio::time::Instant;

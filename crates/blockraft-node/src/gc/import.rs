@@ -5,8 +5,8 @@ use core::time::Duration;
 use blockraft_catalog::{
     CatalogReader, Command, EndImportOutcome, GraphOutcome, ImportHolder, KeepImportOutcome, RequestCommand,
 };
-use blockraft_member::consistency::Consistency;
-use blockraft_member::write_error::WriteError;
+use blockraft_node_core::member::consistency::Consistency;
+use blockraft_node_core::member::write_error::WriteError;
 use blockraft_types::{ImportId, Turn};
 use blockraft_protocol::client::OpenImport;
 use thiserror::Error;

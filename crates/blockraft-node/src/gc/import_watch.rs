@@ -5,8 +5,8 @@ use std::error::Error;
 use std::sync::Arc;
 
 use blockraft_catalog::{AsOf, CatalogReader, Command, ImportHolder, Imports, RequestCommand, RowError, Table};
-use blockraft_member::import_watch::ImportWatch;
-use blockraft_member::write_error::WriteError;
+use blockraft_node_core::member::import_watch::ImportWatch;
+use blockraft_node_core::member::write_error::WriteError;
 use blockraft_types::{ImportId, LogIndex, Role};
 use blockraft_protocol::client::OpenImport;
 use parking_lot::Mutex;

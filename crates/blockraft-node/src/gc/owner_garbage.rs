@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use blockraft_blocks::Multihash;
 use blockraft_catalog::ClusterVersion;
 use blockraft_catalog::{AsOf, CatalogReader, Owner, RowPage, Waste};
-use blockraft_member::consistency::Consistency;
+use blockraft_node_core::member::consistency::Consistency;
 use blockraft_types::LogIndex;
 use blockraft_protocol::client::graph::Sweep;
 

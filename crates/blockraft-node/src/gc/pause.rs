@@ -6,7 +6,7 @@ use blockraft_blocks::Multihash;
 use blockraft_catalog::{CatalogReader, PinId, PinMode};
 use blockraft_input::shell::ShellCommand;
 use blockraft_node_core::keeper::KeeperError;
-use blockraft_member::consistency::Consistency;
+use blockraft_node_core::member::consistency::Consistency;
 
 use crate::answer::Answer;
 use crate::node::Node;

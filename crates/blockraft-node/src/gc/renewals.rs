@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::{GraphCommand, Names};
-use blockraft_member::write_error::WriteError;
+use blockraft_node_core::member::write_error::WriteError;
 use blockraft_types::LogIndex;
 use futures::{StreamExt, TryStreamExt, stream};
 use tokio::sync::mpsc;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use blockraft_catalog::ImportHolder;
-use blockraft_member::write_error::WriteError;
+use blockraft_node_core::member::write_error::WriteError;
 use blockraft_types::ImportId;
 use tokio::sync::oneshot;
 use tokio::time::timeout;

@@ -2,8 +2,8 @@
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::{AsOf, CatalogReader, GraphCommand, GraphOutcome, Names, RowPage};
-use blockraft_member::consistency::Consistency;
-use blockraft_member::write_error::WriteError;
+use blockraft_node_core::member::consistency::Consistency;
+use blockraft_node_core::member::write_error::WriteError;
 use blockraft_protocol::client::graph::Sweep;
 use futures::future::BoxFuture;
 use thiserror::Error;

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use blockraft_driver::outbox::{Dispatch, Outbox};
-use blockraft_member::freshness::Moment;
-use blockraft_member::pacing::notices::{HOLD, Notice, Notices, Passage};
+use blockraft_node_core::member::freshness::Moment;
+use blockraft_node_core::member::pacing::notices::{HOLD, Notice, Notices, Passage};
 use blockraft_types::{GroupId, Message, NodeId};
 use bytes::Bytes;
 use parking_lot::Mutex;

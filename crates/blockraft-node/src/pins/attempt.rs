@@ -5,8 +5,8 @@ use core::time::Duration;
 use blockraft_catalog::{
     GraphCommand, GraphOutcome, NewPin, Outcome, PinId, PinMode, PinNames, PinPhase, RequestCommand,
 };
-use blockraft_member::consistency::Consistency;
-use blockraft_member::pin_course::{Filled, PinAnswer, PinCourse, Step};
+use blockraft_node_core::member::consistency::Consistency;
+use blockraft_node_core::member::pin_course::{Filled, PinAnswer, PinCourse, Step};
 use blockraft_types::{Position, Turn};
 use futures::future::BoxFuture;
 use tokio::time::{Instant, timeout};

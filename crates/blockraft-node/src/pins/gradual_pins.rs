@@ -9,8 +9,8 @@ use blockraft_blocks::Multihash;
 use blockraft_catalog::{
     GradualPin, GraphCommand, GraphOutcome, Hold, Lack, ListedPin, Missing, PinCursor, PinId, PinPage, Vertex,
 };
-use blockraft_member::consistency::Consistency;
-use blockraft_member::write_error::WriteError;
+use blockraft_node_core::member::consistency::Consistency;
+use blockraft_node_core::member::write_error::WriteError;
 use blockraft_types::Position;
 use futures::future::BoxFuture;
 use tokio::time::Instant;

@@ -5,8 +5,8 @@ use core::time::Duration;
 use blockraft_blocks::Cid;
 use blockraft_catalog::{Command, Completeness, Lack, LinkOutcome, Links, Missing, PinId, Vertex};
 use blockraft_files::dag::links::LinksError;
-use blockraft_member::consistency::Consistency;
-use blockraft_member::write_error::WriteError;
+use blockraft_node_core::member::consistency::Consistency;
+use blockraft_node_core::member::write_error::WriteError;
 use blockraft_types::Position;
 use thiserror::Error;
 

@@ -3,8 +3,8 @@
 use blockraft_blocks::Cid;
 use blockraft_blocks::stand_in::StandIn;
 use blockraft_catalog::PinRoot;
-use blockraft_member::consistency::Consistency;
-use blockraft_member::write_error::WriteError;
+use blockraft_node_core::member::consistency::Consistency;
+use blockraft_node_core::member::write_error::WriteError;
 
 use crate::pins::pin_info::PinInfo;
 use crate::pins::pin_set::PinSet;

@@ -3,7 +3,7 @@
 use blockraft_blocks::{Block, Cid};
 use blockraft_catalog::{GraphOutcome, PinRoot, RequestCommand};
 use blockraft_files::dag::links::{LinksLimits, links};
-use blockraft_member::write_error::WriteError;
+use blockraft_node_core::member::write_error::WriteError;
 use blockraft_protocol::client::PinOptions;
 
 use crate::node::Node;

@@ -6,7 +6,7 @@ use blockraft_blocks::Cid;
 use blockraft_catalog::{
     GraphOutcome, Label, LifetimeCommand, ReferenceChange, RequestCommand, Retention, Target, VERSIONS_MAX,
 };
-use blockraft_member::consistency::Consistency;
+use blockraft_node_core::member::consistency::Consistency;
 use blockraft_types::{Position, Turn};
 use blockraft_protocol::client::{PinOptions, UnpinOptions};
 

@@ -9,7 +9,7 @@ use blockraft_catalog::{
     AsOf, CatalogReader, GradualPin, Owner, PinCursor, PinId, PinMode, PinNames, PinPage, PinRoot, RowError, Table,
     Vertex,
 };
-use blockraft_member::consistency::Consistency;
+use blockraft_node_core::member::consistency::Consistency;
 
 use crate::answer::Answer;
 use crate::pins::options::mode_of;

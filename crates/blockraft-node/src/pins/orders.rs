@@ -7,8 +7,8 @@ use blockraft_catalog::{
     GraphOutcome, Label, Lack, NewPin, Notes, PinId, PinMode, PinPhase, PinRoot, RequestCommand, Vertex,
 };
 use blockraft_input::size::human;
-use blockraft_member::consistency::Consistency;
-use blockraft_member::write_error::WriteError;
+use blockraft_node_core::member::consistency::Consistency;
+use blockraft_node_core::member::write_error::WriteError;
 use blockraft_protocol::client::graph::PinExtent;
 
 use crate::charge_error::{QUOTA_ADVICE, usage_in_words};

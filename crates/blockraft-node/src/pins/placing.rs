@@ -4,8 +4,8 @@ use core::time::Duration;
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::{Label, Lack, PinId, PinRoot, RequestCommand};
-use blockraft_member::consistency::Consistency;
-use blockraft_member::write_error::WriteError;
+use blockraft_node_core::member::consistency::Consistency;
+use blockraft_node_core::member::write_error::WriteError;
 use futures::future::BoxFuture;
 use tokio::time::{sleep, timeout};
 

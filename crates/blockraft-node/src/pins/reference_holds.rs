@@ -14,8 +14,8 @@ use blockraft_catalog::{
     CatalogReader, Label, LifetimeCommand, NewPin, Notes, PinId, PinMode, PinPhase, RequestCommand, Reserved, RowError,
 };
 use blockraft_node_core::keeper::Rows;
-use blockraft_member::consistency::Consistency;
-use blockraft_member::write_error::{Obstacle, WriteError};
+use blockraft_node_core::member::consistency::Consistency;
+use blockraft_node_core::member::write_error::{Obstacle, WriteError};
 use blockraft_types::NodeId;
 use futures::future::{BoxFuture, join_all};
 use tokio::time::{Instant, sleep, timeout};

@@ -10,7 +10,7 @@ use blockraft_catalog::{
     AsOf, CatalogReader, GraphOutcome, Label, Reference, ReferenceChange, ReferencePage, RequestCommand, RowError,
     Table, Target,
 };
-use blockraft_member::consistency::Consistency;
+use blockraft_node_core::member::consistency::Consistency;
 use blockraft_types::Position;
 use futures::future::BoxFuture;
 use tokio::time::timeout;

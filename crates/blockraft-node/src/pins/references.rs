@@ -3,8 +3,8 @@
 use blockraft_catalog::{
     Author, GraphCommand, GraphOutcome, Label, PinId, Reference, ReferenceChange, ReferencePage, RequestCommand,
 };
-use blockraft_member::consistency::Consistency;
-use blockraft_member::write_error::WriteError;
+use blockraft_node_core::member::consistency::Consistency;
+use blockraft_node_core::member::write_error::WriteError;
 use blockraft_types::{ImportId, Position, Turn};
 use thiserror::Error;
 

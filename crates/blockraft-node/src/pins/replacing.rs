@@ -4,8 +4,8 @@ use core::time::Duration;
 
 use blockraft_catalog::{GraphOutcome, PinId, PinMode, PinRoot, PinUpdate, RequestCommand};
 use blockraft_node_core::keeper::finish_replacement;
-use blockraft_member::consistency::Consistency;
-use blockraft_member::write_error::WriteError;
+use blockraft_node_core::member::consistency::Consistency;
+use blockraft_node_core::member::write_error::WriteError;
 use futures::future::BoxFuture;
 use tokio::sync::oneshot;
 use tokio::time::timeout;

@@ -13,7 +13,7 @@ use blockraft_catalog::{
     RequestCommand, Retention, RowError,
 };
 use blockraft_node_core::keeper::Rows;
-use blockraft_member::write_error::WriteError;
+use blockraft_node_core::member::write_error::WriteError;
 use blockraft_types::{Position, Turn};
 use blockraft_protocol::client::PinOptions;
 use futures::future::BoxFuture;

@@ -1,7 +1,7 @@
 //! The owner of a [`PinSet`]: the pins that the set sees, and the author of its commands.
 
 use blockraft_catalog::{Author, GraphOutcome, Owner, RequestCommand};
-use blockraft_member::write_error::WriteError;
+use blockraft_node_core::member::write_error::WriteError;
 use blockraft_types::{Position, Turn};
 
 use crate::pins::pin_info::PinInfo;

@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::{CatalogReader, PinId, PinNames, PinPage, PinPlace, PinQuery, PinRoot};
-use blockraft_member::consistency::Consistency;
+use blockraft_node_core::member::consistency::Consistency;
 use blockraft_protocol::client::{PinRow, PinRows, PinSearch};
 use tokio::time::{Instant, timeout_at};
 

@@ -6,7 +6,7 @@
 use core::time::Duration;
 
 use blockraft_catalog::{AsOf, CatalogReader, GraphCommand, PinId, RequestCommand};
-use blockraft_member::consistency::Consistency;
+use blockraft_node_core::member::consistency::Consistency;
 use blockraft_types::Position;
 use tokio::time::Instant;
 use tracing::debug;

@@ -10,7 +10,7 @@ use blockraft_node_core::payloads::Effect;
 use blockraft_node_core::payloads::effect::Space;
 use blockraft_node_core::payloads::message::Message;
 use blockraft_node_core::payloads::ticket::{PutId, ServeTicket};
-use blockraft_member::pacing::rounds::SMALL_BYTES_MAX;
+use blockraft_node_core::member::pacing::rounds::SMALL_BYTES_MAX;
 use blockraft_types::{NodeId, RemoteTicket};
 use parking_lot::Mutex;
 use tokio::sync::mpsc;

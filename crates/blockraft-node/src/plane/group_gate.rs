@@ -9,7 +9,7 @@ use blockraft_blocks::VouchedBlock;
 use blockraft_core::ProposalTicket;
 use blockraft_driver::gate::{Admission, AppendGate, GateChanges, LogEvent, SnapshotSupport};
 use blockraft_node_core::payloads::{Effect, Exchange, Input};
-use blockraft_member::gate::NodeGate;
+use blockraft_node_core::member::gate::NodeGate;
 use blockraft_types::{Entry, LogIndex};
 use bytes::Bytes;
 use tokio::sync::mpsc;

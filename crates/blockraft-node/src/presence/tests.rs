@@ -1,7 +1,7 @@
 //! Pins of DAGs with a lost block.
 
 use blockraft_catalog::{Lack, Missing, PinMode, Vertex};
-use blockraft_member::consistency::Consistency;
+use blockraft_node_core::member::consistency::Consistency;
 use blockraft_protocol::client::PinOutcome;
 use futures::future::join_all;
 

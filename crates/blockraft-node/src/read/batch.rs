@@ -7,8 +7,8 @@ use core::sync::atomic::{AtomicBool, Ordering};
 
 use blockraft_blocks::{Block, Multihash, VouchedBlock};
 use blockraft_catalog::AsOf;
-use blockraft_member::batch_course::{BatchCourse, Step};
-use blockraft_member::consistency::Consistency;
+use blockraft_node_core::member::batch_course::{BatchCourse, Step};
+use blockraft_node_core::member::consistency::Consistency;
 use futures::future::{BoxFuture, join_all};
 use futures::{StreamExt, stream};
 use tokio::time::{Instant, timeout_at};

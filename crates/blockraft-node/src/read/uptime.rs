@@ -5,7 +5,7 @@
 
 use core::time::Duration;
 
-use blockraft_member::freshness::Moment;
+use blockraft_node_core::member::freshness::Moment;
 use tokio::time::Instant;
 
 use crate::runtime::since_boot;
@@ -38,7 +38,7 @@ impl Uptime {
 mod tests {
     use core::time::Duration;
 
-    use blockraft_member::freshness::Moment;
+    use blockraft_node_core::member::freshness::Moment;
 
     use super::{Uptime, since_boot};
 

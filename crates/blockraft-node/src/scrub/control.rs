@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_member::consistency::Consistency;
+use blockraft_node_core::member::consistency::Consistency;
 use blockraft_protocol::client::ScrubCursor;
 use futures::FutureExt;
 use futures::stream::{self, StreamExt, TryStreamExt};

@@ -7,8 +7,8 @@ use std::collections::HashSet;
 
 use blockraft_blocks::{Block, Cid};
 use blockraft_catalog::{Links, PinRoot, Vertex};
-use blockraft_member::consistency::Consistency;
-use blockraft_member::write_error::WriteError;
+use blockraft_node_core::member::consistency::Consistency;
+use blockraft_node_core::member::write_error::WriteError;
 use blockraft_protocol::client::graph::PinExtent;
 use futures::StreamExt;
 use futures::future::join_all;

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::{Lack, PinId, PinRoot, Vertex};
-use blockraft_member::consistency::Consistency;
+use blockraft_node_core::member::consistency::Consistency;
 use blockraft_protocol::client::graph::PinExtent;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::PinId;
-use blockraft_member::consistency::Consistency;
-use blockraft_member::write_error::WriteError;
+use blockraft_node_core::member::consistency::Consistency;
+use blockraft_node_core::member::write_error::WriteError;
 use blockraft_types::NodeId;
 use blockraft_protocol::client::PinOptions;
 use thiserror::Error;

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 use blockraft_catalog::inline_record::RECORD_BYTES_MAX;
 use blockraft_catalog::{Label, PinId, Reference, ReferenceChange, Reserved, Target};
-use blockraft_member::consistency::Consistency;
+use blockraft_node_core::member::consistency::Consistency;
 use blockraft_types::{LogIndex, NodeId};
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use blockraft_catalog::{PinId, ReferenceChange};
-use blockraft_member::consistency::Consistency;
+use blockraft_node_core::member::consistency::Consistency;
 use futures::StreamExt;
 use futures::future::join_all;
 use futures::stream::FuturesUnordered;

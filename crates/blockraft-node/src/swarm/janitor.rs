@@ -5,7 +5,7 @@ use core::time::Duration;
 use std::collections::BTreeSet;
 
 use blockraft_catalog::Label;
-use blockraft_member::consistency::Consistency;
+use blockraft_node_core::member::consistency::Consistency;
 
 use crate::node::Node;
 use crate::swarm::fetch_records::{JOBS, NOTES, Notes, PAGE, pin_of};

@@ -1,7 +1,7 @@
 //! The calls with which a swarm replicates IPNS keys.
 
 use blockraft_catalog::{Label, Reserved};
-use blockraft_member::consistency::Consistency;
+use blockraft_node_core::member::consistency::Consistency;
 use blockraft_types::NodeId;
 use blockraft_protocol::client::{KeyReport, LackingKey};
 use multibase::Base;

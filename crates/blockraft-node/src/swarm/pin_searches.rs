@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::PublicBlocks;
-use blockraft_member::consistency::Consistency;
+use blockraft_node_core::member::consistency::Consistency;
 use tokio::sync::Semaphore;
 
 use crate::read::read_error::ReadError;

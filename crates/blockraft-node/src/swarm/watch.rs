@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use blockraft_catalog::PinRoot;
-use blockraft_member::consistency::Consistency;
+use blockraft_node_core::member::consistency::Consistency;
 use futures::TryFutureExt;
 use tokio::time::{Instant, sleep};
 

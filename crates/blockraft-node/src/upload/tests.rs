@@ -5,7 +5,7 @@ use core::time::Duration;
 use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_catalog::{Owner, OwnerUpdate};
 use blockraft_files::{AccessError, BlockAccess};
-use blockraft_member::consistency::Consistency;
+use blockraft_node_core::member::consistency::Consistency;
 use blockraft_protocol::client::PinOptions;
 
 use super::{Upload, UploadKind};

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use blockraft_blocks::{Block, Multihash};
 use blockraft_catalog::{AnyCommand, Command, GraphOutcome, RequestCommand};
-use blockraft_member::write_course::Done;
-use blockraft_member::write_error::{Obstacle, WriteError};
+use blockraft_node_core::member::write_course::Done;
+use blockraft_node_core::member::write_error::{Obstacle, WriteError};
 use blockraft_types::{Position, Turn};
 use futures::future::BoxFuture;
 use tokio::time::timeout;

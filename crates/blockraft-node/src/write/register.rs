@@ -4,7 +4,7 @@ use core::pin::pin;
 use core::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
 
-use blockraft_member::write_error::WriteError;
+use blockraft_node_core::member::write_error::WriteError;
 use blockraft_types::{Sequence, SessionId, Turn, Turns};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;

@@ -3,8 +3,8 @@
 use core::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Arc;
 
-use blockraft_member::freshness::Moment;
-use blockraft_member::pacing::rounds::{OpenWrites, Schedule};
+use blockraft_node_core::member::freshness::Moment;
+use blockraft_node_core::member::pacing::rounds::{OpenWrites, Schedule};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep_until};

@@ -5,7 +5,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, Multihash};
-use blockraft_member::write_error::WriteError;
+use blockraft_node_core::member::write_error::WriteError;
 use blockraft_types::{SessionId, Turn};
 use tokio::time::sleep;
 

@@ -8,7 +8,7 @@ use blockraft_catalog::settings_records::{DENYLIST_PIN, Head, SETTINGS, SHORT_VA
 use blockraft_client::{
     Client, Consistency, GraphError, OnUnknown, PinExtent, PinOptions, PutError, UnpinExtents, UnpinOptions,
 };
-use blockraft_member::settings_store::Found;
+use blockraft_node_core::member::settings_store::Found;
 use tracing::debug;
 
 use crate::cluster_settings::in_force::until_in_force;

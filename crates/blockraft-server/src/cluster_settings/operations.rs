@@ -7,7 +7,7 @@ use blockraft_catalog::Target;
 use blockraft_catalog::settings_records::{PIN_EXPIRY_PAUSED, SHORT_VALUE_BYTES_MAX, VALUE_BYTES_MAX};
 use blockraft_client::{Client, Consistency, GraphError};
 use blockraft_http::{Denylist, Hosts};
-use blockraft_member::settings_store::{self, Found};
+use blockraft_node_core::member::settings_store::{self, Found};
 use tokio::time::{Instant, sleep};
 
 use crate::cluster_settings::denylists::{INLINE_BYTES_MAX, append_in_catalog, list_text, remove_list, replace_list};

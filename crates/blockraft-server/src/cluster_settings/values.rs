@@ -3,7 +3,7 @@
 use blockraft_blocks::Cid;
 use blockraft_catalog::settings_records::{PART_BYTES, VALUE_BYTES_MAX};
 use blockraft_client::{Client, Consistency, GraphError, ListedReference, ReferenceChange};
-use blockraft_member::settings_store::{self, Change, Failure, Found, Store};
+use blockraft_node_core::member::settings_store::{self, Change, Failure, Found, Store};
 use blockraft_types::LogIndex;
 use thiserror::Error;
 

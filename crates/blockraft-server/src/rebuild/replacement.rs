@@ -13,7 +13,7 @@ use blockraft_catalog_rocksdb::{RocksTable, RocksTableOptions};
 use blockraft_core::recovery::others_can_elect;
 use blockraft_log::{Anchor, Cause, LogState, LogStore};
 use blockraft_log_rocksdb::{RocksLog, RocksLogConfig};
-use blockraft_member::lost_tail;
+use blockraft_node_core::member::lost_tail;
 use blockraft_node::NodeConfig;
 use blockraft_table_rocksdb::Health;
 use blockraft_types::{ChainDigest, Membership, NodeId, Position};

@@ -7,9 +7,9 @@ use blockraft_catalog::batch::{self, BatchLimits};
 use blockraft_catalog::{Command, MemoryTable, Table};
 use blockraft_core::Restored;
 use blockraft_driver::{Effect, Event, OpenGate, Replica, ReplicaOptions};
-use blockraft_member::consistency::Consistency;
-use blockraft_member::freshness::{Freshness, Moment};
-use blockraft_member::read_course::{ReadCourse, Sight, Step, Want};
+use blockraft_node_core::member::consistency::Consistency;
+use blockraft_node_core::member::freshness::{Freshness, Moment};
+use blockraft_node_core::member::read_course::{ReadCourse, Sight, Step, Want};
 use blockraft_types::message::{AppendEntries, StreamEpoch};
 use blockraft_types::{
     BodyDigest, ChainDigest, ClusterId, Entry, EntryHead, EntryKind, GroupId, Incarnation, LogIndex, Membership,
@@ -59,9 +59,9 @@ fn asks_anew() -> bool {
 #[test]
 fn a_proof_that_is_looked_at_only_once_is_noticed() {
     assert!(asks_anew());
-    blockraft_member::planted::choose(Some("ProofLookedAtOnce"));
+    blockraft_node_core::member::planted::choose(Some("ProofLookedAtOnce"));
     assert!(!asks_anew());
-    blockraft_member::planted::choose(None);
+    blockraft_node_core::member::planted::choose(None);
 }
 
 /// Whether a member with a sound log stops when the leader's log contradicts it.

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use blockraft_driver::high_water::{HighWaterMark, HighWaterMarks};
 use blockraft_driver::rollback_check::RollbackCheck;
-use blockraft_member::assembly::{Assembly, Ground};
-use blockraft_member::start_error::StartError;
+use blockraft_node_core::member::assembly::{Assembly, Ground};
+use blockraft_node_core::member::start_error::StartError;
 use blockraft_types::NodeId;
 use futures::FutureExt;
 

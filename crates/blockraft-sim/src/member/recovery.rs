@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use blockraft_driver::forced_recovery::{Plan, Succession};
 use blockraft_log::{Batch, LogStore};
-use blockraft_member::forced_recovery::{RecoverError, Stopped};
+use blockraft_node_core::member::forced_recovery::{RecoverError, Stopped};
 use blockraft_types::{NodeId, PersistNumber, PersistTicket};
 use futures::FutureExt;
 

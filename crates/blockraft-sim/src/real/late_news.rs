@@ -2,7 +2,7 @@
 
 use blockraft_blocks::VouchedBlock;
 use blockraft_node_core::payloads::Input;
-use blockraft_member::assembly::Assembly;
+use blockraft_node_core::member::assembly::Assembly;
 use blockraft_node::simulation::{self, Process};
 use blockraft_types::Role;
 use tokio::sync::{mpsc, watch};

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use blockraft_blocks::{BlockStore, Lookup, MemoryStore, Multihash};
 use blockraft_protocol::health::{StopVerdict, can_stop, committed};
-use blockraft_member::forced_recovery::Stopped;
+use blockraft_node_core::member::forced_recovery::Stopped;
 use blockraft_peers::known_members::Disowned;
 use tokio::time::{Instant, sleep};
 

@@ -4,9 +4,9 @@ use blockraft_blocks::Multihash;
 use blockraft_catalog::GraphOutcome;
 use blockraft_driver::RoleStatus;
 use blockraft_log::{Batch, LogState};
-use blockraft_member::consistency::Consistency;
-use blockraft_member::write_course::Done;
-use blockraft_member::write_error::{Obstacle, WriteError};
+use blockraft_node_core::member::consistency::Consistency;
+use blockraft_node_core::member::write_course::Done;
+use blockraft_node_core::member::write_error::{Obstacle, WriteError};
 use blockraft_types::{LogIndex, Position, Role, Term};
 
 use crate::block_disk::BlockDisk;

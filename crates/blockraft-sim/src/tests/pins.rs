@@ -5,7 +5,7 @@ use blockraft_catalog::{
     AnyOutcome, BatchBuilder, BatchLimits, Catalog, Command, GraphCommand, MemoryTable, NewPin, PinRoot, Request,
     RequestCommand, SessionLimits, StepLimits,
 };
-use blockraft_member::write_course::Done;
+use blockraft_node_core::member::write_course::Done;
 use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, LogIndex, Position, Term};
 
 use crate::chance::Chance;

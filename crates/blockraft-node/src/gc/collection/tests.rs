@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::{Completeness, Label, Links, Outcome, PinMode, PinPhase};
-use blockraft_member::consistency::Consistency;
+use blockraft_node_core::member::consistency::Consistency;
 use blockraft_types::{Sequence, Turn};
 use tokio::time::Instant;
 

@@ -8,7 +8,7 @@ use async_trait::async_trait;
 use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_catalog::{GraphCommand, Label, Links, Notes, Owner, OwnerUpdate, PinId, PinRoot, Vertex};
 use blockraft_node_core::keeper::{Guard, KeeperError, Replica, Rows};
-use blockraft_member::consistency::Consistency;
+use blockraft_node_core::member::consistency::Consistency;
 use blockraft_objects::{ErrorKind, MemoryObjects, ObjectError, ObjectStore};
 use blockraft_protocol::client::PinOptions;
 use futures::future::{join, join_all};

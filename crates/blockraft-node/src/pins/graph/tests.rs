@@ -9,7 +9,7 @@ use blockraft_catalog::{
 };
 use blockraft_files::dag::file::FileBuilder;
 use blockraft_files::dag::profile::{Leaves, Profile};
-use blockraft_member::consistency::Consistency;
+use blockraft_node_core::member::consistency::Consistency;
 use blockraft_protocol::client::graph::PinExtent;
 use blockraft_protocol::client::{PinOptions, PinOutcome, UnpinOptions};
 use tokio::time::Instant;

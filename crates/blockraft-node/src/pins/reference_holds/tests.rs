@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use blockraft_blocks::{Cid, Codec};
 use blockraft_catalog::{Label, Outcome, OwnerUpdate, ReferenceChange, RequestCommand, Target};
-use blockraft_member::consistency::Consistency;
+use blockraft_node_core::member::consistency::Consistency;
 use blockraft_protocol::client::UnpinOptions;
 
 use crate::gc::collection_policy::{CollectionMode, CollectionPolicy};

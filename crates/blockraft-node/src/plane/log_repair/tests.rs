@@ -6,7 +6,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_node_core::payloads::Named;
-use blockraft_member::replay::Spoken;
+use blockraft_node_core::member::replay::Spoken;
 use tokio::time::timeout;
 
 use super::{CHECKED_AT_ONCE, LogRepair};

@@ -7,7 +7,7 @@ use blockraft_blocks::hooked::{Hooked, Hooks};
 use blockraft_blocks::store::{LIST_LIMIT_MAX, ReadError};
 use blockraft_blocks::{Block, BlockStore, HashCode, MemoryStore, Multihash};
 use blockraft_driver::config::CompactionPolicy;
-use blockraft_member::config::NodeConfig;
+use blockraft_node_core::member::config::NodeConfig;
 use blockraft_transport::{Network, Peer, Transport};
 use blockraft_types::{BootNonce, Membership, NodeId};
 use futures::future::join_all;

@@ -3,7 +3,7 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_member::pacing::rounds::{LINGER_MAX, WAIT_MAX, WRITES_MAX, WRITES_MIN};
+use blockraft_node_core::member::pacing::rounds::{LINGER_MAX, WAIT_MAX, WRITES_MAX, WRITES_MIN};
 use futures::FutureExt;
 use futures::future::join_all;
 use tokio::task::yield_now;

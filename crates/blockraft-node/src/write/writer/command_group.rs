@@ -1,8 +1,8 @@
 //! Queues many commands at once, so that they share a log entry.
 
 use blockraft_catalog::Command;
-use blockraft_member::write_course::{Done, Step, WriteCourse};
-use blockraft_member::write_error::WriteError;
+use blockraft_node_core::member::write_course::{Done, Step, WriteCourse};
+use blockraft_node_core::member::write_error::WriteError;
 use futures::future::join_all;
 use tokio::time::timeout_at;
 

@@ -2,8 +2,8 @@
 
 use core::time::Duration;
 
-use blockraft_member::write_course::Done;
-use blockraft_member::write_error::{Obstacle, WriteError};
+use blockraft_node_core::member::write_course::Done;
+use blockraft_node_core::member::write_error::{Obstacle, WriteError};
 
 use crate::write::writer::Writer;
 

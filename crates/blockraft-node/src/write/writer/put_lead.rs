@@ -4,8 +4,8 @@ use core::pin::pin;
 
 use blockraft_blocks::Block;
 use blockraft_catalog::AnyCommand;
-use blockraft_member::write_course::Done;
-use blockraft_member::write_error::WriteError;
+use blockraft_node_core::member::write_course::Done;
+use blockraft_node_core::member::write_error::WriteError;
 use blockraft_types::Turn;
 use futures::future::{BoxFuture, join, try_join_all};
 use tokio::sync::Notify;

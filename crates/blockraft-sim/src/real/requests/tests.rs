@@ -2,7 +2,7 @@
 
 use blockraft_blocks::{Block, HashCode};
 use blockraft_catalog::{Outcome, Settled};
-use blockraft_member::write_course::Done;
+use blockraft_node_core::member::write_course::Done;
 use blockraft_node::{Consistency, ReadError};
 use blockraft_types::{LogIndex, Position};
 

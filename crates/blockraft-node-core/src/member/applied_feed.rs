@@ -1,0 +1,71 @@
+//! The ordered feed of applied entries from the state machine to the data plane.
+//!
+//! Applying an entry and reporting its results are one step, and a view of the rows is opened only between steps: an
+//! answer about rows reflects exactly the entries reported by then. Otherwise a block whose delete is applied but not
+//! yet reported would count as an orphan, and its bytes could be reclaimed while the log still needs them.
+
+use blockraft_blocks::Multihash;
+use blockraft_catalog::{CatalogReader, Table};
+use crate::payloads::Input;
+use crate::payloads::ticket::CheckTicket;
+use parking_lot::Mutex;
+use tokio::sync::mpsc;
+use tracing::error;
+
+use crate::member::payload::BlockPayload;
+
+/// The sending end, shared by the apply thread and the tasks that look up rows.
+#[derive(Debug)]
+pub struct AppliedFeed<P = BlockPayload> {
+    // The lock defines the order: look-up and sending are one step under the lock.
+    inputs: Mutex<mpsc::UnboundedSender<Input<P>>>,
+}
+
+impl<P> AppliedFeed<P> {
+    /// Creates both ends. The number of queued inputs is limited by how far the apply thread may be ahead of the loop.
+    pub(crate) fn new() -> (Self, mpsc::UnboundedReceiver<Input<P>>) {
+        let (inputs, told) = mpsc::unbounded_channel();
+        (Self { inputs: Mutex::new(inputs) }, told)
+    }
+
+    /// Runs `step` and sends the returned inputs, before any other step can run.
+    pub(crate) fn in_order<T>(&self, step: impl FnOnce() -> (T, Vec<Input<P>>)) -> T {
+        let inputs = self.inputs.lock();
+        let (value, told) = step();
+        for input in told {
+            // The data plane is gone only when the node is.
+            drop(inputs.send(input));
+        }
+        value
+    }
+
+    /// Answers the data plane's question which of `names` have no row, neither in the state nor in a snapshot in the
+    /// other slot.
+    ///
+    /// Entries can be applied during the look-up.
+    pub fn check_rows<T: Table>(&self, rows: &CatalogReader<T>, ticket: CheckTicket, names: Vec<Multihash>) {
+        let row_names = self.in_order(|| (rows.row_names(), Vec::new()));
+        let named = row_names.include_many(&names);
+        // Release the view first: a table may let writes wait for open views, and the writer holds the lock that the
+        // answer needs.
+        drop(row_names);
+        let absent = match named {
+            Ok(named) => {
+                let rowless = names.into_iter().zip(named).filter(|(_, is_named)| !is_named);
+                rowless.map(|(name, _)| name).collect()
+            }
+            Err(error) => {
+                // If the table can't be read, no block is reported as absent.
+                error!(error = &error as &dyn std::error::Error, "catalog_unreadable");
+                Vec::new()
+            }
+        };
+        // Results of entries applied since the look-up reach the data plane before this answer. If an entry since then
+        // created or deleted the row of a block, the data plane has dropped the question. A block that has become an
+        // orphan only since then is checked again before its bytes are reclaimed.
+        self.in_order(|| ((), vec![Input::RowsChecked { ticket, absent }]));
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,138 @@
+//! Reading an export chunk by chunk.
+//!
+//! A receiver asks for the rows behind a name. Records of gradual pins have no names of their own in that protocol, so
+//! each chunk brings its share of them: with a third of the rows, a third of the records has come. Records that don't
+//! fit follow in further chunks, which marker rows link.
+
+use std::collections::VecDeque;
+
+use blockraft_blocks::Multihash;
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_catalog::{Export, PinRecord, RowError};
+use crate::payloads::{Chunk, Rest};
+use bytes::Bytes;
+
+use crate::member::chunk_extras::ChunkExtras;
+use crate::member::marker_row::marker;
+use crate::member::snapshot::{chunk_of, clients_of};
+
+/// Reads the chunks of one export, for one receiver.
+#[derive(Debug)]
+pub struct ExportReader<'a> {
+    export: &'a Export<'a>,
+    /// The number of records of gradual pins.
+    records: u64,
+    /// Where the last chunks ended: a receiver may ask for a lost chunk again.
+    ends: VecDeque<Place>,
+}
+
+/// A place between two chunks.
+#[derive(Clone, Debug, Default)]
+struct Place {
+    /// The last row.
+    after: Option<Multihash>,
+    /// The number of rows so far.
+    rows: u64,
+    /// The number of records so far.
+    records: u64,
+    /// The name of the last record.
+    record: Option<Bytes>,
+}
+
+impl<'a> ExportReader<'a> {
+    /// A reader at the first row.
+    ///
+    /// # Errors
+    /// The table is damaged or can't be read.
+    pub fn new(export: &'a Export<'a>) -> Result<Self, RowError> {
+        Ok(Self { export, records: export.pin_records()?, ends: VecDeque::new() })
+    }
+
+    /// The chunk with the rows behind `after`; `None` if the reader has forgotten that place.
+    ///
+    /// Chunks are read in order, and the last ones may be read again.
+    ///
+    /// # Errors
+    /// The table is damaged or can't be read.
+    pub fn chunk(
+        &mut self,
+        after: Option<Multihash>,
+        rows_max: usize,
+        payload_bytes_max: u64,
+    ) -> Result<Option<Chunk>, RowError> {
+        let begin = match after {
+            _ if self.records == 0 => Place { after, ..Place::default() },
+            None => Place::default(),
+            Some(_) => match self.ends.iter().find(|end| end.after == after) {
+                Some(end) => end.clone(),
+                None => return Ok(None),
+            },
+        };
+        let rows_left = self.export.manifest().state.blocks.saturating_sub(begin.rows).max(1);
+        let records_left = self.records.saturating_sub(begin.records);
+        let rows_max = match records_left {
+            0 => rows_max,
+            // Fewer rows where many records share them.
+            _ => rows_max.min(usize::try_from(RECORDS_MAX * rows_left / records_left).unwrap_or(rows_max)).max(1),
+        };
+        let mut chunk = chunk_of(after, self.export.rows(after, rows_max)?, payload_bytes_max);
+        let ends_rows = chunk.rest == Rest::Nothing;
+        let rows = chunk.rows.len() as u64;
+        let share = match records_left {
+            all if ends_rows => all,
+            left => left.min((u128::from(left) * u128::from(rows)).div_ceil(u128::from(rows_left)) as u64),
+        };
+        let (records, rest) = self.records(begin.record.clone(), share)?;
+        let records_sent = begin.records + records.len() as u64;
+        if ends_rows && rest == Rest::More {
+            chunk.rows.push(marker(records_sent));
+            chunk.rest = Rest::More;
+        }
+        if 0 < self.records {
+            self.ends.retain(|end| end.after != chunk.rows.last().map(|row| row.named.name));
+            self.ends.push_back(Place {
+                after: chunk.rows.last().map(|row| row.named.name),
+                rows: begin.rows + rows,
+                records: records_sent,
+                record: records.last().map(|record| record.name.clone()).or(begin.record),
+            });
+            self.ends.drain(..self.ends.len().saturating_sub(ENDS_MAX));
+        }
+        let clients = if chunk.rest == Rest::Nothing { clients_of(self.export)? } else { Bytes::new() };
+        chunk.clients = ChunkExtras { clients, records }.encode();
+        Ok(Some(chunk))
+    }
+
+    /// The first `count` records behind the record `after`; fewer, with [`Rest::More`], if they don't fit.
+    fn records(&self, mut after: Option<Bytes>, count: u64) -> Result<(Vec<PinRecord>, Rest), RowError> {
+        let (mut records, mut bytes) = (Vec::new(), 0);
+        while (records.len() as u64) < count {
+            if bytes >= RECORD_BYTES_MAX {
+                return Ok((records, Rest::More));
+            }
+            let left = count - records.len() as u64;
+            let limit = usize::try_from(left).unwrap_or(LIST_LIMIT_MAX).min(LIST_LIMIT_MAX);
+            let page = self.export.pins(after.as_deref(), limit)?;
+            bytes += page.records.iter().map(|record| record.name.len() + record.value.len()).sum::<usize>();
+            records.extend(page.records);
+            after = page.next;
+            if after.is_none() {
+                break;
+            }
+        }
+        Ok((records, Rest::Nothing))
+    }
+}
+
+/// The most records in a chunk with several rows.
+const RECORDS_MAX: u64 = 8_192;
+
+/// A chunk with so many bytes of records takes no further page of them. A page ends at the same size, so a chunk has up to
+/// about twice as much.
+const RECORD_BYTES_MAX: usize = blockraft_catalog::pin_records::PAGE_BYTES_MAX;
+
+/// How many ends of chunks the reader remembers. A receiver asks for one chunk at a time.
+const ENDS_MAX: usize = 4;
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,199 @@
+//! Forced recovery: a stopped member continues its group alone.
+//!
+//! The [algorithm] documents the entries appended to the log, their safety, and the possible losses. This module first
+//! reconciles log and catalog, as at a start. The catalog may know the configuration that the log has compacted. The
+//! catalog may also be ahead of the log, if the end of the log is lost or if a crash prevented the reset of the log.
+//!
+//! After the recovery the member starts normally. The marks that peers remember are from lower terms, so the member
+//! passes the rollback check.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use blockraft_blocks::{BlockStore, WriteError};
+use blockraft_catalog::catalog::OpenError;
+use blockraft_catalog::{Catalog, CatalogReader, Table};
+use blockraft_driver::forced_recovery as algorithm;
+use blockraft_driver::forced_recovery::{Plan, RecoveryRefusal, Remnant};
+use blockraft_driver::{ReconcileError, Remains, RestoreFailure, reconcile, restore};
+use blockraft_log::{Anchor, LoadError, LogState, LogStore, PersistError, ReadError};
+use blockraft_types::{ChainDigest, ClusterId, GroupId, Incarnation, LogIndex, Membership, NodeId, Position};
+use thiserror::Error;
+
+use crate::member::replay::Unstored;
+
+/// A stopped member and its catalog.
+///
+/// No other process may have its disks open.
+#[derive(Debug)]
+pub struct Stopped<'a> {
+    /// The cluster of the member.
+    pub cluster: ClusterId,
+    /// The id of the member.
+    pub node: NodeId,
+    /// The incarnation of the data directory.
+    pub incarnation: Incarnation,
+    /// The group of the member.
+    pub group: GroupId,
+    /// The founding members of the group.
+    pub genesis: &'a Membership,
+    /// The table of the catalog.
+    pub table: Arc<dyn Table>,
+}
+
+/// Why a survey of the disks failed.
+///
+/// No data was changed.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum SurveyError {
+    /// The log begins with another cluster or other founding members.
+    #[error("the log belongs to another cluster or other initial members")]
+    ForeignLog,
+    /// The catalog couldn't be opened.
+    #[error("opening the catalog")]
+    Catalog(#[source] OpenError),
+}
+
+/// Why a forced recovery failed.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum RecoverError {
+    /// The log couldn't be loaded.
+    #[error("loading the log")]
+    LoadLog(#[source] LoadError),
+    /// The node never ran, so no data exists to continue from.
+    #[error("the node has no log of group {group}: it has never run")]
+    NeverRan {
+        /// The group.
+        group: GroupId,
+    },
+    /// The survey of the disks failed.
+    #[error(transparent)]
+    Survey(#[from] SurveyError),
+    /// The recovery is not allowed, or not necessary. No data was changed.
+    #[error(transparent)]
+    Refused(#[from] RecoveryRefusal),
+    /// Bodies in the log couldn't be read that may hold the only copy of a block.
+    #[error("reading the log")]
+    ReadLog(#[source] ReadError),
+    /// The inlined blocks of the log couldn't be stored.
+    #[error("storing blocks of the log")]
+    StoreBlocks(#[source] WriteError),
+    /// The log couldn't be reset to the catalog's position.
+    #[error("resetting the log to the catalog")]
+    Reconcile(#[source] ReconcileError),
+    /// Log and catalog don't match, and the node couldn't start afterwards either. The log is unchanged.
+    #[error("the log and the catalog are inconsistent")]
+    Restore(#[source] RestoreFailure),
+    /// The log couldn't be written. Repeat the call to find out whether the entry is there.
+    #[error("writing the log")]
+    Append(#[source] PersistError),
+}
+
+impl Stopped<'_> {
+    /// Describes the remains of the group on this member.
+    ///
+    /// `log` is the loaded state of its log.
+    ///
+    /// # Errors
+    ///
+    /// See [`SurveyError`].
+    pub fn survey(&self, log: &LogState) -> Result<Remnant, SurveyError> {
+        self.look(log.clone()).map(|held| held.remnant(self))
+    }
+
+    /// The position up to which the catalog has applied the log.
+    ///
+    /// # Errors
+    ///
+    /// [`SurveyError::Catalog`].
+    pub fn applied(&self) -> Result<Anchor, SurveyError> {
+        let genesis = ChainDigest::genesis(self.cluster, self.group, self.genesis);
+        let catalog = Catalog::open(Arc::clone(&self.table), self.group, genesis).map_err(SurveyError::Catalog)?;
+        Ok(Anchor { position: catalog.state().position, chain: catalog.state().chain })
+    }
+
+    /// Continues the group with this member alone, after an operator confirmed that `lost` never come back.
+    ///
+    /// The result is durable when the call returns. Repeating the call is safe, also after a power cut or a cancelled
+    /// call. Returns the executed plan, or [`Plan::AlreadySo`].
+    ///
+    /// # Errors
+    ///
+    /// See [`RecoverError`].
+    pub async fn recover(
+        &self,
+        log: &mut dyn LogStore,
+        blocks: &dyn BlockStore,
+        lost: &BTreeSet<NodeId>,
+    ) -> Result<Plan, RecoverError> {
+        let group = self.group;
+        // A refusal leaves the log unchanged.
+        let found = self.look(load(log, group)?)?;
+        found.remnant(self).plan(lost)?;
+        if found.installed || found.log.lost_tail.is_some() {
+            // Entries dropped by a reset may hold the only copy of inlined blocks.
+            let unstored = Unstored { reader: log.reader(), group, blocks };
+            let applied = found.applied.position.index;
+            let riding = unstored.inlined(&found.log, applied).await.map_err(RecoverError::ReadLog)?;
+            for (_, block) in riding {
+                if !found.rows.visible(block.multihash()).is_ok_and(|row| row.value.is_none()) {
+                    let block = block.verify().map_err(|wrong| RecoverError::StoreBlocks(wrong.into()))?;
+                    blocks.put_reserved(block).await.map_err(RecoverError::StoreBlocks)?;
+                }
+            }
+            reconcile(log, group, found.applied).map_err(RecoverError::Reconcile)?;
+        }
+        let held = self.look(load(log, group)?)?;
+        held.check(self, log).map_err(RecoverError::Restore)?;
+        let plan = held.remnant(self).plan(lost)?;
+        if let Plan::Append(succession) = &plan {
+            algorithm::append(log, group, succession.as_ref().clone()).map_err(RecoverError::Append)?;
+        }
+        Ok(plan)
+    }
+
+    fn look(&self, log: LogState) -> Result<Held, SurveyError> {
+        let genesis = ChainDigest::genesis(self.cluster, self.group, self.genesis);
+        if log.anchor.position == Position::ZERO && log.anchor.chain != genesis {
+            return Err(SurveyError::ForeignLog);
+        }
+        let catalog = Catalog::open(Arc::clone(&self.table), self.group, genesis).map_err(SurveyError::Catalog)?;
+        Ok(Held {
+            applied: Anchor { position: catalog.state().position, chain: catalog.state().chain },
+            membership: catalog.membership().cloned().unwrap_or_else(|| (LogIndex::ZERO, self.genesis.clone())),
+            installed: catalog.is_installed(),
+            rows: catalog.reader(),
+            log,
+        })
+    }
+}
+
+fn load(log: &dyn LogStore, group: GroupId) -> Result<LogState, RecoverError> {
+    log.load(group).map_err(RecoverError::LoadLog)?.ok_or(RecoverError::NeverRan { group })
+}
+
+/// The current state of log and catalog.
+#[derive(Debug)]
+struct Held {
+    log: LogState,
+    applied: Anchor,
+    membership: (LogIndex, Membership),
+    installed: bool,
+    rows: CatalogReader<Arc<dyn Table>>,
+}
+
+impl Held {
+    fn remnant(&self, of: &Stopped<'_>) -> Remnant {
+        Remnant::with_applied((of.node, of.incarnation), &self.log, self.applied.position, self.membership.clone())
+    }
+
+    /// Whether the member could start from this state.
+    fn check(&self, of: &Stopped<'_>, log: &dyn LogStore) -> Result<(), RestoreFailure> {
+        let (membership_index, membership) = self.membership.clone();
+        let (node, group, applied, reader) = (of.node, of.group, self.applied, log.reader());
+        let (log, reader) = (self.log.clone(), &*reader);
+        restore(Remains { node, group, log, applied, membership, membership_index, reader }).map(drop)
+    }
+}

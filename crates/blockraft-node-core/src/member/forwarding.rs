@@ -1,0 +1,111 @@
+//! The meaning of the leader's answer to a batch of commands.
+
+use blockraft_catalog::AnyOutcome;
+use blockraft_driver::forwarding::answer_of;
+use blockraft_driver::proposal::{Committed, ProposeError, Unknown};
+use blockraft_driver::status::RoleStatus;
+use blockraft_types::frames::node::{ForwardResult, NotProposed};
+use blockraft_types::{NodeId, Position, Role};
+
+use crate::member::write_course::{CommandFate, Done};
+
+/// The result of a batch of commands.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum BatchFate {
+    /// The batch is committed, and applied at the leader.
+    Committed {
+        /// The position of the batch's entry.
+        position: Position,
+        /// The outcome of each command.
+        outcomes: Vec<AnyOutcome>,
+    },
+    /// The batch is in no log and never will be.
+    NotProposed {
+        /// The reason.
+        reason: NotProposed,
+        /// The leader, as far as the refusing node knows.
+        leader: Option<NodeId>,
+    },
+    /// The batch may or may not be committed.
+    Unknown {
+        /// The reason.
+        reason: &'static str,
+    },
+}
+
+impl BatchFate {
+    /// The fate of a batch without a known or reachable leader.
+    #[must_use]
+    pub const fn unsent(leader: Option<NodeId>) -> Self {
+        Self::NotProposed { reason: NotProposed::NotLeader, leader }
+    }
+
+    /// Checks whether a node in this role can propose a forwarded batch.
+    ///
+    /// # Errors
+    /// The answer to the sender, if the node doesn't lead.
+    pub const fn refused_by(role: RoleStatus) -> Result<(), Self> {
+        match role.role {
+            Role::Leader => Ok(()),
+            _ => Err(Self::unsent(role.leader)),
+        }
+    }
+
+    /// Converts the driver's answer to a proposal on this node.
+    #[must_use]
+    pub fn of_proposal(proposed: Result<Committed<Vec<AnyOutcome>>, ProposeError>) -> Self {
+        match proposed {
+            Ok(Committed { position, output }) => Self::Committed { position, outcomes: output },
+            Err(ProposeError::Unknown { reason: Unknown::LeadershipLost }) => {
+                Self::Unknown { reason: "leadership was lost before the entry was known to be committed" }
+            }
+            Err(ProposeError::Unknown { .. }) => {
+                Self::Unknown { reason: "the node stopped before the entry was known to be committed" }
+            }
+            Err(refused @ (ProposeError::NotProposed { .. } | ProposeError::Stopped)) => {
+                Self::of_reply(answer_of(refused))
+            }
+        }
+    }
+
+    /// Converts the leader's answer to a forwarded batch.
+    #[must_use]
+    pub fn of_reply(result: ForwardResult) -> Self {
+        match result {
+            ForwardResult::Committed { position, outcomes } => match AnyOutcome::decode_list(&outcomes, position) {
+                Ok(outcomes) => Self::Committed { position, outcomes },
+                Err(_) => Self::Unknown { reason: "the leader's answer could not be read" },
+            },
+            ForwardResult::NotProposed { reason, leader } => Self::NotProposed { reason, leader },
+            ForwardResult::Unknown => Self::Unknown { reason: "the leader was lost on the way" },
+        }
+    }
+
+    /// The leader's answer to a forwarded batch.
+    #[must_use]
+    pub fn into_reply(self) -> ForwardResult {
+        match self {
+            Self::Committed { position, outcomes } => {
+                ForwardResult::Committed { position, outcomes: AnyOutcome::encode_list(&outcomes, position) }
+            }
+            Self::NotProposed { reason, leader } => ForwardResult::NotProposed { reason, leader },
+            Self::Unknown { .. } => ForwardResult::Unknown,
+        }
+    }
+
+    /// The fate of one command of the batch, by its index from 0.
+    #[must_use]
+    pub fn of_command(&self, number: u32) -> CommandFate {
+        match self {
+            Self::Committed { position, outcomes } => match outcomes.get(number as usize) {
+                Some(outcome) => CommandFate::Settled(Done::of(*outcome, *position, number)),
+                None => CommandFate::Unknown { reason: "the leader's answer was too short" },
+            },
+            Self::NotProposed { reason, leader } => CommandFate::NotProposed { reason: *reason, leader: *leader },
+            Self::Unknown { reason } => CommandFate::Unknown { reason },
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

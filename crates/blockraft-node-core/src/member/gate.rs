@@ -1,0 +1,379 @@
+//! The driver's gate between the log and the data plane.
+//!
+//! The gate asks the data plane which entries may enter the log, and reports changes of the log to the data plane. The
+//! gate lives in the driver's loop, so that one owner serialises reserve, put and reclaim of each block with the steps
+//! of consensus. The gate does no I/O: requests of the data plane leave through a channel.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use blockraft_blocks::{Block, HashCode, VouchedBlock};
+use blockraft_core::{LogPoint, ProposalTicket, Snapshot};
+use blockraft_driver::gate::{Admission, AppendGate, GateChanges, GateRefusal, HeldChange, LogEvent};
+use crate::payloads::effect::ProposalRefusal;
+use crate::payloads::payload::{EntryNames, Named};
+use crate::payloads::{Effect, Exchange, Input, Manifest};
+use blockraft_types::{Entry, LogIndex, Position};
+use bytes::Bytes;
+use tokio::sync::{mpsc, watch};
+use tracing::{error, info, warn};
+
+use crate::member::decoded::{Decoded, DecodedBodies};
+use crate::member::inline_pending::InlinePending;
+use crate::member::payload::{BlockPayload, MemberPayload};
+
+/// The implementation of the driver's gate by the data plane.
+///
+/// `P` is the data plane's handle for a block.
+#[derive(Debug)]
+pub struct NodeGate<P = BlockPayload> {
+    exchange: Exchange<P>,
+    inline: Arc<InlinePending>,
+    effects: mpsc::UnboundedSender<Effect<P>>,
+    status: watch::Sender<crate::payloads::Status>,
+    /// Entries in the log that aren't known to be durable: the data plane needs positions, but the driver reports
+    /// indexes.
+    unpersisted: VecDeque<Position>,
+    /// Changes that arose outside of `handle` and `tick`; the next call returns them.
+    pending: GateChanges,
+    /// The last entry whose results the data plane has received. The apply thread notifies the driver through a
+    /// separate and possibly faster channel.
+    told: LogIndex,
+    ticks: u64,
+    /// The tick since which the store lacks room.
+    full_since: Option<u64>,
+    /// The tick at which the trace reports room again, if the store was full.
+    full_until: Option<u64>,
+    /// Whether entries wait because the store has no room for their inlined blocks.
+    holds_inlined: bool,
+    /// Whether the trace has reported that the present snapshot doesn't fit.
+    is_too_small: bool,
+    bodies: Arc<DecodedBodies>,
+}
+
+impl<P: MemberPayload> NodeGate<P> {
+    /// The gate of a data plane that has replayed the log and knows the results up to `applied`.
+    pub(crate) fn new(
+        exchange: Exchange<P>,
+        applied: LogIndex,
+        inline: Arc<InlinePending>,
+        effects: mpsc::UnboundedSender<Effect<P>>,
+        status: watch::Sender<crate::payloads::Status>,
+        bodies: Arc<DecodedBodies>,
+    ) -> Self {
+        let (unpersisted, pending) = (VecDeque::new(), GateChanges::default());
+        Self {
+            exchange,
+            inline,
+            effects,
+            status,
+            unpersisted,
+            pending,
+            told: applied,
+            ticks: 0,
+            full_since: None,
+            full_until: None,
+            holds_inlined: false,
+            is_too_small: false,
+            bodies,
+        }
+    }
+
+    /// The peers that report a full store.
+    #[must_use]
+    pub fn full_peers(&self) -> Vec<blockraft_types::NodeId> {
+        self.exchange.full_peers()
+    }
+
+    /// As [`handle`](AppendGate::handle) for each event, but the effects go to `perform` instead of the channel.
+    pub fn handle_all(
+        &mut self,
+        events: impl IntoIterator<Item = Input<P>>,
+        mut perform: impl FnMut(Effect<P>),
+    ) -> GateChanges {
+        for event in events {
+            self.note(&event);
+            self.exchange.step(event);
+            Self::drain_to(&mut self.exchange, &mut self.pending, &mut perform);
+        }
+        core::mem::take(&mut self.pending)
+    }
+
+    /// Calls the data plane, for [evictions](Exchange::begin_eviction) and other calls without an [`Input`]. The
+    /// effects go to the channel.
+    pub fn call<T>(&mut self, call: impl FnOnce(&mut Exchange<P>) -> T) -> T {
+        let result = call(&mut self.exchange);
+        self.drain();
+        result
+    }
+
+    /// Updates the gate's own state, before the data plane gets the event.
+    fn note(&mut self, event: &Input<P>) {
+        match event {
+            Input::Applied { index, .. } => self.told = self.told.max(*index),
+            Input::Put { payload, .. } | Input::Arrived { payload, .. } => self.inline.want(&payload.name()),
+            Input::InlineApplied { payload, .. } if self.exchange.is_awaited(payload.name()) => {
+                self.inline.want(&payload.name());
+            }
+            _ => {}
+        }
+    }
+
+    fn drain(&mut self) {
+        // After the node has stopped, effects are no longer performed; the loop is about to end too.
+        Self::drain_to(&mut self.exchange, &mut self.pending, |effect| drop(self.effects.send(effect)));
+    }
+
+    /// Forwards the effects of the data plane, and keeps the changes for the driver.
+    fn drain_to(exchange: &mut Exchange<P>, pending: &mut GateChanges, mut perform: impl FnMut(Effect<P>)) {
+        for effect in exchange.drain_effects() {
+            match effect {
+                Effect::GateMoved => pending.held = HeldChange::Recheck,
+                Effect::ProposalReady { ticket } => pending.released.push(ProposalTicket(ticket.0)),
+                Effect::ProposalRefused { ticket, reason } => {
+                    pending.refused.push((ProposalTicket(ticket.0), refusal(reason)));
+                }
+                Effect::SnapshotComplete { manifest } => pending.snapshot = Some(snapshot_of(manifest)),
+                other => perform(other),
+            }
+        }
+    }
+
+    fn step(&mut self, input: Input<P>) {
+        self.exchange.step(input);
+        self.drain();
+    }
+
+    /// Logs once when the store becomes full, and once when it has room again. Then waiting entries are checked again.
+    fn watch_room(&mut self) {
+        self.exchange.watch_room(|bytes| P::try_from(VouchedBlock::from(Block::hash(HashCode::Blake3, bytes))).ok());
+        self.drain();
+        self.inline.set_store_full(self.exchange.is_full());
+        self.full_since = self.exchange.lacks_room().then_some(self.full_since.unwrap_or(self.ticks));
+        if self.full_since.is_some() {
+            if self.full_until.is_none() {
+                warn!("block_store_full");
+            }
+            self.full_until = Some(self.ticks + ROOM_TICKS);
+        }
+        if self.full_until.take_if(|until| *until <= self.ticks).is_some() {
+            info!("block_store_has_room");
+        }
+        let unfit = self.exchange.unfit_snapshot_bytes();
+        if let Some(bytes) = unfit.filter(|_| !self.is_too_small) {
+            warn!(bytes, "snapshot_lacks_room");
+        }
+        self.is_too_small = unfit.is_some();
+        if self.holds_inlined && !self.lacks_room_for_inline() {
+            self.pending.held = HeldChange::Recheck;
+        }
+    }
+
+    /// An entry waits for these blocks. An earlier entry may have inlined one, whose write to the store is held back.
+    fn want_inlined(&self, names: &[Named]) {
+        names.iter().for_each(|named| self.inline.want(&named.name));
+    }
+
+    /// Whether the store has only just become full. The same put may have filled the peers, whose notices are under way.
+    fn awaits_notices(&self) -> bool {
+        self.full_since.is_none_or(|since| self.ticks < since + NOTICE_TICKS)
+    }
+
+    fn lacks_room_for_inline(&self) -> bool {
+        self.exchange.is_full() && !self.exchange.has_room_for_inline()
+    }
+
+    fn persisted(&mut self, through: LogIndex) {
+        let durable = self.unpersisted.partition_point(|position| position.index <= through);
+        let last = self.unpersisted.drain(..durable).next_back();
+        if let Some(position) = last {
+            self.step(Input::Persisted { position });
+        }
+    }
+}
+
+impl<P: MemberPayload> AppendGate for NodeGate<P> {
+    type Event = Input<P>;
+
+    fn admit(&mut self, entries: &[Entry]) -> usize {
+        // A full store takes no bodies: above the limit for inlined blocks, further entries with such blocks wait in
+        // front of the log, in order.
+        let may_inline = !self.lacks_room_for_inline();
+        let decoded = entries.iter().map(|entry| (entry, self.bodies.of(entry)));
+        let storable = decoded.take_while(|(_, body)| may_inline || !body.has_inlined());
+        let readable: Vec<EntryNames> = storable.map_while(|(entry, body)| needed(entry, &body)).collect();
+        self.holds_inlined = !may_inline && readable.len() < entries.len();
+        let admitted = self.exchange.reserve_append(&readable);
+        readable.iter().skip(admitted).take(1).for_each(|held| self.want_inlined(&held.names));
+        self.drain();
+        admitted
+    }
+
+    fn admit_proposal(&mut self, ticket: ProposalTicket, body: &Bytes) -> Admission {
+        let body = self.bodies.decode(body);
+        if body.requests().is_none() {
+            return Admission::Refuse(GateRefusal::Never("the body is not a batch of commands"));
+        }
+        if !body.is_true() {
+            return Admission::Refuse(GateRefusal::Never("an inlined block doesn't hash to its name"));
+        }
+        // Every member has to store the blocks of committed entries. Deletes make room.
+        if self.exchange.is_full() && body.has_inlined() {
+            if self.awaits_notices() && self.exchange.peers_have_room() {
+                return Admission::Refuse(GateRefusal::Later(
+                    "the block store is full, and another member may take over",
+                ));
+            }
+            return Admission::Refuse(GateRefusal::NoRoom);
+        }
+        let names: Vec<Named> = body.beside().collect();
+        let admission = self.exchange.reserve_proposal(crate::payloads::ProposalTicket(ticket.0), &names, None);
+        self.drain();
+        match admission {
+            crate::payloads::Admission::Enter => Admission::Enter,
+            crate::payloads::Admission::Wait => {
+                self.want_inlined(&names);
+                Admission::Wait
+            }
+            crate::payloads::Admission::Refuse(reason) => Admission::Refuse(refusal(reason)),
+        }
+    }
+
+    fn handle(&mut self, event: Self::Event) -> GateChanges {
+        self.note(&event);
+        self.step(event);
+        core::mem::take(&mut self.pending)
+    }
+
+    fn tick(&mut self) -> GateChanges {
+        self.step(Input::Tick);
+        self.ticks += 1;
+        self.watch_room();
+        if self.ticks.is_multiple_of(STATUS_TICKS) {
+            self.status.send_replace(self.exchange.status());
+        }
+        core::mem::take(&mut self.pending)
+    }
+
+    fn observe(&mut self, event: LogEvent<'_>) {
+        match event {
+            LogEvent::Appended { entries } => {
+                for entry in entries {
+                    self.unpersisted.push_back(entry.head.position);
+                    let names = self.bodies.of(entry).named().collect();
+                    self.step(Input::Appended { position: entry.head.position, names });
+                }
+            }
+            LogEvent::Persisted { through } => self.persisted(through),
+            LogEvent::Truncated { from } => {
+                let kept = self.unpersisted.partition_point(|position| position.index < from);
+                self.unpersisted.truncate(kept);
+                self.step(Input::Truncated { from });
+            }
+            LogEvent::Dropped { entries } => {
+                let positions = entries.iter().map(|entry| entry.head.position).collect();
+                self.step(Input::AppendDropped { positions });
+            }
+            LogEvent::Compacted { through } => self.step(Input::Compacted { through }),
+            LogEvent::ProposalAccepted { ticket, .. } | LogEvent::ProposalRefused { ticket } => {
+                self.step(Input::ProposalClosed { ticket: crate::payloads::ProposalTicket(ticket.0) });
+            }
+            LogEvent::Leader { term, leader } => self.step(Input::Leader { term, leader }),
+            LogEvent::Membership(membership) => self.step(Input::Membership { membership: membership.clone() }),
+            LogEvent::SnapshotWanted(offer) => {
+                self.step(Input::SnapshotOffered { from: offer.from, least: offer.least.position.index });
+            }
+            LogEvent::SnapshotInstalled(position) => {
+                self.told = self.told.max(position.index);
+                let replaced = self.unpersisted.partition_point(|entry| entry.index <= position.index);
+                self.unpersisted.drain(..replaced);
+                self.step(Input::SnapshotInstalled { position });
+            }
+            LogEvent::SnapshotUnneeded(position) => self.step(Input::SnapshotUnneeded { position }),
+            LogEvent::PeerConnected(peer) => self.step(Input::PeerConnected { peer }),
+            LogEvent::PeerDisconnected(peer) => self.step(Input::PeerDisconnected { peer }),
+            // The state machine reports applied entries to the data plane itself, with the names; held entries need no
+            // lease.
+            LogEvent::Applied { .. } | LogEvent::Held { .. } => {}
+            // The driver may add events that the data plane doesn't need.
+            _ => {}
+        }
+    }
+
+    fn compaction_floor(&self) -> LogIndex {
+        // The data plane doesn't know the inlined blocks of entries after `told` yet.
+        self.exchange.compaction_floor().min(self.told)
+    }
+
+    fn compaction_wanted(&self) -> Option<LogIndex> {
+        self.exchange.compaction_wanted()
+    }
+
+    fn compaction_suggested(&self) -> Option<LogIndex> {
+        self.exchange.compaction_suggested()
+    }
+
+    fn prefers_short_log(&self) -> bool {
+        true
+    }
+
+    fn held_ticks_max(&self) -> Option<u64> {
+        Some(self.exchange.held_ticks_max())
+    }
+
+    fn lacks_room(&self) -> bool {
+        self.exchange.lacks_room()
+    }
+
+    fn is_obstructed(&self) -> bool {
+        // Without a quorum that has room, no other leader could take puts either.
+        let gives_way = self.exchange.is_full() && !self.awaits_notices() && self.exchange.peers_have_room();
+        gives_way || self.exchange.is_stalled()
+    }
+}
+
+impl<P> Drop for NodeGate<P> {
+    /// The loop ends, and no more blocks are stored. The driver is about to wait for the apply thread, which must
+    /// therefore not wait for the store.
+    fn drop(&mut self) {
+        self.inline.close();
+    }
+}
+
+/// The blocks that an entry needs in the block store; `None` if an inlined block doesn't match its name, and the entry
+/// must not enter.
+fn needed(entry: &Entry, body: &Decoded) -> Option<EntryNames> {
+    if !body.is_true() {
+        error!(position = %entry.head.position, "refused_false_inline");
+        return None;
+    }
+    Some(EntryNames { position: entry.head.position, names: body.beside().collect() })
+}
+
+fn snapshot_of(manifest: Manifest) -> Snapshot {
+    let Manifest { position, chain, membership, membership_index, .. } = manifest;
+    Snapshot { point: LogPoint { position, chain }, membership, membership_index }
+}
+
+fn refusal(reason: ProposalRefusal) -> GateRefusal {
+    match reason {
+        ProposalRefusal::Full => GateRefusal::Later("too many proposals wait for their payloads"),
+        ProposalRefusal::NotHeld => GateRefusal::Later("timed out fetching a payload"),
+        ProposalRefusal::StoreFull => GateRefusal::NoRoom,
+        ProposalRefusal::Poisoned => GateRefusal::Later("the block store takes no more writes"),
+        ProposalRefusal::Length => GateRefusal::Never("a named length is not the length of the block"),
+        _ => GateRefusal::Later("the data plane refused it"),
+    }
+}
+
+/// Ticks between two status reports of the data plane.
+const STATUS_TICKS: u64 = 10;
+
+/// Ticks that a newly full leader waits before it hands over.
+const NOTICE_TICKS: u64 = 20;
+
+/// Ticks with room until the trace reports room again.
+const ROOM_TICKS: u64 = 1_000;
+
+#[cfg(test)]
+mod tests;

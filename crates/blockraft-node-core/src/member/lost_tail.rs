@@ -1,0 +1,90 @@
+//! Whether a node may take part again after its log lost the tail.
+//!
+//! Check before the first write to the log: a refusal must leave the evidence unchanged.
+
+use std::sync::Arc;
+
+use blockraft_catalog::{Catalog, Table};
+use blockraft_core::recovery::others_can_elect;
+use blockraft_log::{Cause, LogState};
+use blockraft_types::{ChainDigest, LogIndex, Membership, NodeId, Position, Term};
+use thiserror::Error;
+
+use crate::member::config::NodeConfig;
+
+/// Why a node with a damaged log doesn't start.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum LostTailError {
+    /// Term and vote were rolled back too: the node may have voted without knowing for whom.
+    #[error(
+        "node {node} has applied entry {applied}, and its log knows of no term after {term}: term and vote are lost, and \
+         the node must not vote; nothing was changed: replace it by a new node"
+    )]
+    TermLost {
+        /// The node.
+        node: NodeId,
+        /// The last term in the log.
+        term: Term,
+        /// The last entry applied to the catalog.
+        applied: Position,
+    },
+    /// The other voters can't form a quorum that knows the lost entries.
+    #[error(
+        "node {node} had acknowledged its log up to at least entry {lost}, only {left} is left of it, and as far as it knows \
+         the other voters have no quorum to restore the rest; nothing was changed"
+    )]
+    NoQuorum {
+        /// The node.
+        node: NodeId,
+        /// The last index that the log is known to have reached.
+        lost: LogIndex,
+        /// The last entry in the log now.
+        left: Position,
+    },
+}
+
+/// Checks whether the node of `config` may continue with `log`, whose tail is lost, and the catalog in `table`.
+///
+/// Changes neither.
+///
+/// # Errors
+/// A [`LostTailError`] if the node may not continue, or the error of opening the catalog.
+pub fn judge(config: &NodeConfig, table: Arc<dyn Table>, log: &LogState) -> Result<(), Cause> {
+    let NodeConfig { identity, group, genesis, .. } = config;
+    let genesis_chain = ChainDigest::genesis(identity.cluster, *group, genesis);
+    let catalog = Catalog::open(table, *group, genesis_chain)?;
+    Ok(examine(identity.node, log, &catalog, genesis)?)
+}
+
+/// Checks whether `node` may continue with `log` and `catalog`.
+pub(crate) fn examine(
+    node: NodeId,
+    log: &LogState,
+    catalog: &Catalog<Arc<dyn Table>>,
+    genesis: &Membership,
+) -> Result<(), LostTailError> {
+    let (term, applied) = (log.hard_state.term, catalog.state().position);
+    // An applied entry implies that its term was durable before. Only the installation of a snapshot is an exception.
+    if term < applied.term && !catalog.is_installed() {
+        return Err(LostTailError::TermLost { node, term, applied });
+    }
+    let Some(lost) = log.lost_tail else { return Ok(()) };
+    // The loss was accepted when the node left its term. A log that is refilled from the first entry passes through old
+    // configurations, which say nothing about today's voters.
+    if lost.term < term && log.anchor.position == Position::ZERO {
+        return Ok(());
+    }
+    let in_log = log.memberships.last().map(|(position, membership)| (position.index, membership));
+    let applied = catalog.membership().map(|(index, membership)| (*index, membership));
+    let newest = in_log.into_iter().chain(applied).max_by_key(|(index, _)| *index);
+    let membership = newest.map_or(genesis, |(_, membership)| membership);
+    if others_can_elect(membership, node) {
+        Ok(())
+    } else {
+        Err(LostTailError::NoQuorum { node, lost: lost.index, left: log.last.position })
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,37 @@
+//! Rows that name no block, and let a snapshot's records go on behind its last block.
+//!
+//! A receiver asks for the chunk behind the last row, so each chunk but the last needs a row. A marker's name sorts behind
+//! all blocks: a BLAKE2b digest of 24 bytes 0xff, which nobody can find bytes for, and the number of records so far.
+
+use blockraft_blocks::{HashCode, Multihash};
+use blockraft_catalog::cold::is_left_in_bucket;
+use crate::payloads::{ManifestRow, Named};
+use blockraft_types::Position;
+use bytes::Bytes;
+
+/// The marker behind the first `records` records.
+pub(crate) fn marker(records: u64) -> ManifestRow {
+    let digest = [&PREFIX[..], &records.to_be_bytes()].concat();
+    let name = Multihash::wrap(HASH, &digest).expect("the prefix and the number take 32 bytes");
+    ManifestRow { named: Named { name, length: 0 }, created: Position::ZERO, bond: Bytes::from_static(BOND) }
+}
+
+pub(crate) fn is_marker(row: &ManifestRow) -> bool {
+    row.bond == BOND && names_marker(row.named.name)
+}
+
+pub(crate) fn names_marker(name: Multihash) -> bool {
+    name.hash_code() == HASH && name.digest().starts_with(&PREFIX)
+}
+
+/// Whether the receiver fetches nothing for a row with this bond.
+pub(crate) fn needs_no_payload(bond: &[u8]) -> bool {
+    bond == BOND || is_left_in_bucket(bond)
+}
+
+/// The hash function whose names sort last.
+const HASH: HashCode = HashCode::Blake2b256;
+const PREFIX: [u8; 24] = [0xff; 24];
+
+/// No block has this bond.
+const BOND: &[u8] = &[0xff];

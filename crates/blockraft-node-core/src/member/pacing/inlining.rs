@@ -1,0 +1,87 @@
+//! Which blocks ride in their entries at the moment.
+//!
+//! An inlined block saves its put a sync and a round trip, but is written to the log, to the log's tables and to the
+//! store. The more bytes share a sync, the less is saved: under load, blocks go beside the log and are written once.
+
+use core::sync::atomic::{AtomicBool, Ordering};
+use core::time::Duration;
+
+use parking_lot::Mutex;
+
+use crate::member::freshness::Moment;
+
+/// Follows the writes under way. A limit lasts for a while, so that all blocks of the next rounds go the same way.
+#[derive(Debug, Default)]
+pub struct Inlining {
+    until: Mutex<Until>,
+    /// Whether short blocks are inlined under any load.
+    keeps_short: AtomicBool,
+}
+
+/// When each limit ends, since the node's start.
+#[derive(Debug, Default)]
+struct Until {
+    short_only: Duration,
+    tiny_only: Duration,
+}
+
+impl Inlining {
+    /// Sets whether short blocks are inlined under any load.
+    pub fn keep_short(&self, keeps: bool) {
+        self.keeps_short.store(keeps, Ordering::Relaxed);
+    }
+
+    /// The longest block to inline, while `writes` with `bytes` are under way through this node.
+    pub fn bytes_max(&self, Moment(now): Moment, writes: usize, bytes: usize) -> u32 {
+        let mut until = self.until.lock();
+        if FEW <= writes {
+            until.short_only = now + LIMIT_TIME;
+        }
+        if MANY <= writes && MANY_BYTES <= bytes {
+            until.tiny_only = now + LIMIT_TIME;
+        }
+        if now < until.tiny_only && !self.keeps_short.load(Ordering::Relaxed) {
+            TINY_BYTES_MAX
+        } else if now < until.short_only {
+            SHORT_BYTES_MAX
+        } else {
+            u32::MAX
+        }
+    }
+}
+
+/// With so many writes under way, only short blocks are inlined.
+const FEW: usize = 4;
+
+/// A file of 4 KiB, also as a dag-pb block.
+const SHORT_BYTES_MAX: u32 = (4 << 10) + 16;
+
+/// With so many writes and bytes under way, only tiny blocks are inlined. Beside the log, a tiny block would save few bytes:
+/// its entry and its rows are about as long as the block.
+const MANY: usize = 48;
+const MANY_BYTES: usize = MANY * TINY_BYTES_MAX as usize;
+const TINY_BYTES_MAX: u32 = 512;
+
+/// How long a limit outlasts its load.
+const LIMIT_TIME: Duration = Duration::from_millis(250);
+
+#[cfg(test)]
+mod tests {
+    use super::{FEW, Inlining, LIMIT_TIME, MANY, MANY_BYTES, Moment, SHORT_BYTES_MAX, TINY_BYTES_MAX};
+
+    #[test]
+    fn a_limit_outlasts_its_load_and_then_ends() {
+        for (writes, bytes, limit) in [
+            (FEW - 1, MANY_BYTES, u32::MAX),
+            (FEW, MANY_BYTES, SHORT_BYTES_MAX),
+            (MANY - 1, MANY_BYTES, SHORT_BYTES_MAX),
+            (MANY, MANY_BYTES - 1, SHORT_BYTES_MAX),
+            (MANY, MANY_BYTES, TINY_BYTES_MAX),
+        ] {
+            let inlining = Inlining::default();
+            assert_eq!(inlining.bytes_max(Moment(LIMIT_TIME), writes, bytes), limit);
+            assert_eq!(inlining.bytes_max(Moment(LIMIT_TIME * 3 / 2), 0, 0), limit);
+            assert_eq!(inlining.bytes_max(Moment(LIMIT_TIME * 2), 0, 0), u32::MAX);
+        }
+    }
+}

@@ -1,0 +1,97 @@
+//! Groups the writes of a busy node into rounds.
+//!
+//! Messages, wake-ups and syncs cost about as much for one small write as for dozens. So under load, a round begins
+//! when the earlier rounds have ended and their callers have had a moment to bring their next writes. A few concurrent
+//! writes never wait.
+
+use core::time::Duration;
+
+use blockraft_catalog::{AnyCommand, Command, GraphCommand, Request};
+
+use crate::member::freshness::Moment;
+
+/// Decides when the next round begins.
+#[derive(Clone, Debug, Default)]
+pub struct Schedule {
+    /// The writes in rounds that haven't ended.
+    open: usize,
+    /// Rises when rounds hang, so that they no longer count.
+    epoch: u64,
+    /// When the last round began.
+    begun: Duration,
+    /// The open writes at that time.
+    writes: usize,
+    /// Once the earlier rounds have ended: the writes to expect, and until when.
+    expected: Option<(usize, Duration)>,
+}
+
+/// Writes of a round, to be [ended](Schedule::end) once.
+#[derive(Clone, Copy, Debug)]
+pub struct OpenWrites {
+    epoch: u64,
+    writes: usize,
+}
+
+impl Schedule {
+    /// Until when the next round waits; `None` if the round is due. `waiting` has the writes of each caller, and zero for a
+    /// caller that must not wait. Ask again after each new caller, and after the end of each round.
+    pub fn wait(&mut self, Moment(now): Moment, waiting: impl Iterator<Item = usize>) -> Option<Moment> {
+        let (writes, is_urgent) =
+            waiting.fold((0, false), |(sum, is_urgent), writes| (sum + writes, is_urgent || writes == 0));
+        if 0 < self.open && self.begun + WAIT_MAX <= now {
+            (self.open, self.writes, self.epoch) = (0, 0, self.epoch + 1);
+        }
+        let (load, whole, until) = if self.open == 0 {
+            let took = now.saturating_sub(self.begun);
+            let until = if took < LINGER_MIN { now } else { now + took.min(LINGER_MAX) };
+            let (expected, until) = *self.expected.get_or_insert((self.writes + writes, until));
+            (expected, expected.min(WRITES_MAX), until)
+        } else {
+            (self.open + writes, WRITES_MAX, self.begun + WAIT_MAX)
+        };
+        (!is_urgent && WRITES_MIN <= load && writes < whole && now < until).then_some(Moment(until))
+    }
+
+    /// Begins a round with so many writes.
+    pub const fn begin(&mut self, Moment(now): Moment, writes: usize) -> OpenWrites {
+        self.open += writes;
+        (self.begun, self.writes, self.expected) = (now, self.open, None);
+        OpenWrites { epoch: self.epoch, writes }
+    }
+
+    /// Ends a round.
+    pub const fn end(&mut self, round: OpenWrites) {
+        if round.epoch == self.epoch {
+            self.open = self.open.saturating_sub(round.writes);
+        }
+    }
+}
+
+/// One for a small put, its pin or a delete, otherwise zero. Other commands never wait for a round.
+#[must_use]
+pub fn writes_of(request: &Request) -> usize {
+    match request.command {
+        AnyCommand::Basic(Command::Put { length, .. }) => usize::from(length as usize <= SMALL_BYTES_MAX),
+        AnyCommand::Basic(Command::Delete { .. }) => 1,
+        AnyCommand::Graph(GraphCommand::Request(ref command)) => usize::from(command.pins_leaf()),
+        _ => 0,
+    }
+}
+
+/// Blocks of at most this length share rounds, transfers and writes to the store.
+pub const SMALL_BYTES_MAX: usize = 16 << 10;
+
+/// Fewer concurrent writes don't wait for each other.
+pub const WRITES_MIN: usize = 4;
+
+/// So many writes are worth a round beside the open ones.
+pub const WRITES_MAX: usize = 256;
+
+/// How long a round may hold up the next.
+pub const WAIT_MAX: Duration = Duration::from_millis(20);
+
+/// The callers of a round get as much time for their next writes as the round took, up to this limit.
+pub const LINGER_MAX: Duration = Duration::from_millis(4);
+
+/// The resolution of the runtime's timer. After a quicker round, the next begins at once.
+const LINGER_MIN: Duration = Duration::from_millis(1);

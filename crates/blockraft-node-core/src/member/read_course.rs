@@ -1,0 +1,197 @@
+//! A read of one block as a state machine without I/O.
+//!
+//! A read course names the next step, given the results so far. The course never waits, so a simulator reads by the
+//! same rules as a node. This module implements the guarantee of `Confirmed`: presence may be stale only with respect
+//! to deletes younger than an election timeout, absence never.
+
+use std::sync::Arc;
+
+use blockraft_blocks::{Block, Multihash};
+use blockraft_catalog::{AsOf, CatalogReader, Row, RowError, Table};
+use blockraft_types::{LogIndex, Position};
+
+use crate::member::consistency::Consistency;
+use crate::member::freshness::{Freshness, Moment, Proof};
+
+/// A read in progress.
+///
+/// Begin the read, then report the result of each [`Step`].
+#[derive(Clone, Debug)]
+pub struct ReadCourse {
+    multihash: Multihash,
+    consistency: Consistency,
+    want: Want,
+    state: State,
+}
+
+/// The requested part of a block.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Want {
+    /// Whether the block is present, and its row.
+    Row,
+    /// The bytes as well.
+    Bytes,
+}
+
+/// The next step.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Step {
+    /// Take a read index that is younger than this step, apply the log here up to the read index and `at_least`, then
+    /// call [`came_up`](ReadCourse::came_up).
+    ComeUp {
+        /// The index that must also be applied here.
+        at_least: LogIndex,
+    },
+    /// Read this node's own copy, then call [`copied`](ReadCourse::copied).
+    Copy,
+    /// The copy is missing or damaged: get a good copy from a peer, then go on with [`Step::Copy`].
+    Repair {
+        /// The length of the block in its row.
+        length: u32,
+    },
+    /// The read is finished.
+    Answer(AsOf<Option<Found>>),
+}
+
+/// A present block.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Found {
+    /// The row of the block.
+    pub row: Row,
+    /// The bytes, if requested.
+    pub block: Option<Block>,
+}
+
+/// The state of the node that a course reads at each step.
+#[derive(Clone, Copy, Debug)]
+pub struct Sight<'a> {
+    /// The applied rows of this replica.
+    pub rows: &'a CatalogReader<Arc<dyn Table>>,
+    /// The proof that this replica is up to date.
+    pub freshness: &'a Freshness,
+    /// The current time.
+    pub now: Moment,
+}
+
+#[derive(Clone, Debug)]
+enum State {
+    /// The row was not looked up yet, or must be looked up again.
+    Coming,
+    /// The row was found; the copy is being read or repaired.
+    Reading(AsOf<Row>, Grounds),
+    /// The copy was read, but the proof of freshness has expired: the row must be confirmed.
+    Doubting(Block),
+}
+
+/// The justification for an answer from the catalog.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Grounds {
+    /// The look-up satisfies the requested consistency at any later time.
+    Sufficient,
+    /// A proof of freshness, taken before the look-up. The proof must still be valid when the answer is given.
+    Freshness(Proof),
+}
+
+impl ReadCourse {
+    /// A read that has yet to [begin](Self::begin).
+    #[must_use]
+    pub const fn new(multihash: Multihash, consistency: Consistency, want: Want) -> Self {
+        Self { multihash, consistency, want, state: State::Coming }
+    }
+
+    /// The name of the block.
+    #[must_use]
+    pub const fn multihash(&self) -> Multihash {
+        self.multihash
+    }
+
+    /// Begins the read, or begins again.
+    ///
+    /// # Errors
+    /// The row can't be read.
+    pub fn begin(&mut self, sight: Sight<'_>) -> Result<Step, RowError> {
+        self.state = State::Coming;
+        match self.consistency {
+            Consistency::Linearizable => Ok(Step::ComeUp { at_least: LogIndex::ZERO }),
+            Consistency::Local => {
+                let seen = self.look(sight)?;
+                Ok(self.seen(seen, Grounds::Sufficient))
+            }
+            Consistency::Confirmed { at_least } => {
+                if let Some(proof) = fresh(at_least, sight) {
+                    let seen = self.look(sight)?;
+                    if seen.value.is_some() {
+                        return Ok(self.seen(seen, Grounds::Freshness(proof)));
+                    }
+                }
+                // Absence is reported only after a read index that is younger than the request.
+                Ok(Step::ComeUp { at_least: at_least.index })
+            }
+        }
+    }
+
+    /// Reports that the read index and `at_least` are applied here.
+    ///
+    /// # Errors
+    /// The row can't be read.
+    pub fn came_up(&mut self, sight: Sight<'_>) -> Result<Step, RowError> {
+        let seen = self.look(sight)?;
+        match core::mem::replace(&mut self.state, State::Coming) {
+            State::Doubting(block) => {
+                let found = seen.value.map(|row| Found { row, block: Some(block) });
+                Ok(Step::Answer(AsOf { position: seen.position, value: found }))
+            }
+            State::Coming | State::Reading(..) => Ok(self.seen(seen, Grounds::Sufficient)),
+        }
+    }
+
+    /// Reports the result of reading this node's own copy; `None` for a missing or damaged copy.
+    ///
+    /// # Errors
+    /// The row can't be read.
+    pub fn copied(&mut self, copy: Option<Block>, sight: Sight<'_>) -> Result<Step, RowError> {
+        let State::Reading(AsOf { position, value: row }, grounds) = self.state else { return self.begin(sight) };
+        let Some(block) = copy else {
+            // Look up the row again before treating the copy as damaged: a delete may have been applied in between.
+            return match self.look(sight)?.value {
+                Some(_) => Ok(Step::Repair { length: row.length }),
+                None => self.begin(sight),
+            };
+        };
+        let still_hold = match grounds {
+            Grounds::Sufficient => true,
+            Grounds::Freshness(proof) => sight.freshness.holds(proof, sight.now),
+        };
+        if still_hold {
+            return Ok(Step::Answer(AsOf { position, value: Some(Found { row, block: Some(block) }) }));
+        }
+        // Reading took long, or this process was paused. The bytes are right, but the block may have been deleted: ask
+        // again.
+        self.state = State::Doubting(block);
+        Ok(Step::ComeUp { at_least: LogIndex::ZERO })
+    }
+
+    fn seen(&mut self, seen: AsOf<Option<Row>>, grounds: Grounds) -> Step {
+        let AsOf { position, value } = seen;
+        match (value, self.want) {
+            (Some(row), Want::Bytes) => {
+                self.state = State::Reading(AsOf { position, value: row }, grounds);
+                Step::Copy
+            }
+            (row, Want::Row | Want::Bytes) => {
+                Step::Answer(AsOf { position, value: row.map(|row| Found { row, block: None }) })
+            }
+        }
+    }
+
+    fn look(&self, sight: Sight<'_>) -> Result<AsOf<Option<Row>>, RowError> {
+        sight.rows.visible(&self.multihash)
+    }
+}
+
+/// The proof for serving a present block without contacting other nodes, if one is valid.
+pub(crate) fn fresh(at_least: Position, sight: Sight<'_>) -> Option<Proof> {
+    let proof = sight.freshness.proof(sight.now)?;
+    let applied = sight.rows.state().position.index;
+    (at_least.index.max(sight.freshness.highest_returned()) <= applied).then_some(proof)
+}

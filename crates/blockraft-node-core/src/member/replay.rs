@@ -1,0 +1,179 @@
+//! Replay of the log to the data plane at start-up.
+//!
+//! Before the node takes part, the data plane learns of every block that the log names. No block is reclaimed before
+//! the replay ends. A block named in the log but missing in the store is repaired.
+
+use std::sync::Arc;
+
+use blockraft_blocks::store::ReadError as StoreReadError;
+use blockraft_blocks::{BlockStore, Lookup, Multihash, VouchedBlock};
+use blockraft_catalog::{CatalogReader, Table};
+use crate::payloads::payload::Named;
+use crate::payloads::{Exchange, Input};
+use blockraft_log::{LogReader, LogState, ReadError};
+use blockraft_types::{Entry, GroupId, LogIndex};
+
+use crate::member::decoded::Decoded;
+use crate::member::inline_pending::InlinePending;
+use crate::member::payload::MemberPayload;
+
+/// The source and the receivers of a replay.
+#[derive(Debug)]
+pub(crate) struct Replay<'a, P> {
+    pub(crate) exchange: &'a mut Exchange<P>,
+    pub(crate) inline: &'a InlinePending,
+    pub(crate) log: Unstored<'a>,
+}
+
+/// A log, and the block store for its inlined blocks.
+#[derive(Debug)]
+pub(crate) struct Unstored<'a> {
+    pub(crate) reader: Arc<dyn LogReader>,
+    pub(crate) group: GroupId,
+    pub(crate) blocks: &'a dyn BlockStore,
+}
+
+/// A block named by an entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Spoken {
+    /// The name and length of the block.
+    pub named: Named,
+    /// The index of the entry.
+    pub index: LogIndex,
+}
+
+/// The results of a replay.
+#[derive(Debug)]
+pub(crate) struct Found {
+    /// The blocks that the log names without containing their bytes.
+    pub(crate) beside: Vec<Spoken>,
+    /// The bytes of bodies in the log, by the last entry of each piece.
+    pub(crate) sizes: Vec<(LogIndex, u64)>,
+}
+
+impl<P: MemberPayload> Replay<'_, P> {
+    /// Reports every entry of the log to the data plane, and the inlined blocks of applied entries that the store
+    /// lacks.
+    ///
+    /// Reads the log in pieces of limited size. Only names stay in memory, and the blocks that were not yet stored when
+    /// the previous process ended.
+    ///
+    /// # Errors
+    /// The log can't be read completely.
+    pub(crate) async fn run(
+        self,
+        state: &LogState,
+        (applied, rescued): (LogIndex, Vec<(LogIndex, VouchedBlock)>),
+    ) -> Result<Found, ReadError> {
+        let Self { exchange, inline, log } = self;
+        let mut found = Found { beside: Vec::new(), sizes: Vec::new() };
+        let hold = |exchange: &mut Exchange<P>, unstored: Vec<(LogIndex, VouchedBlock)>| {
+            for (index, block) in unstored {
+                inline.add(index, &block);
+                // Replayed blocks are hashed already.
+                if let Ok(payload) = P::try_from(block) {
+                    exchange.step(Input::InlineApplied { index, payload });
+                }
+            }
+        };
+        hold(exchange, rescued);
+        let mut next = state.anchor.position.index.next();
+        while let Some(entries) = log.piece(next, state)? {
+            let bodies: Vec<Decoded> = entries.iter().map(Decoded::of).collect();
+            for (entry, body) in entries.iter().zip(&bodies) {
+                exchange.step(Input::Replayed { position: entry.head.position, names: body.named().collect() });
+                let index = entry.head.position.index;
+                found.beside.extend(body.beside().map(|named| Spoken { named, index }));
+            }
+            hold(exchange, log.without_copy(inlined(&entries, &bodies, applied)).await);
+            let Some(end) = entries.last().map(|entry| entry.head.position.index) else { break };
+            found.sizes.push((end, entries.iter().map(|entry| entry.body.len() as u64).sum()));
+            next = end.next();
+        }
+        exchange.step(Input::ReplayFinished { applied });
+        Ok(found)
+    }
+}
+
+impl Unstored<'_> {
+    /// The inlined blocks of applied entries in `state` that the store lacks.
+    ///
+    /// # Errors
+    /// The log can't be read completely.
+    pub(crate) async fn inlined(
+        &self,
+        state: &LogState,
+        applied: LogIndex,
+    ) -> Result<Vec<(LogIndex, VouchedBlock)>, ReadError> {
+        let (mut found, mut next) = (Vec::new(), state.anchor.position.index.next());
+        while let Some(entries) = self.piece(next, state)? {
+            let bodies: Vec<Decoded> = entries.iter().map(Decoded::of).collect();
+            found.extend(self.without_copy(inlined(&entries, &bodies, applied)).await);
+            let Some(end) = entries.last().map(|entry| entry.head.position.index) else { break };
+            next = end.next();
+        }
+        Ok(found)
+    }
+
+    /// The next piece of the log, from `next` on; `None` after the last entry.
+    fn piece(&self, next: LogIndex, state: &LogState) -> Result<Option<Vec<Entry>>, ReadError> {
+        let last = state.last.position.index;
+        if last < next {
+            return Ok(None);
+        }
+        self.reader.entries(self.group, next, last, PIECE_BYTES_MAX).map(Some)
+    }
+
+    /// The blocks without an intact copy in the store. Each copy is read, since it may be older than the block's entry.
+    async fn without_copy(&self, inlined: Vec<(LogIndex, VouchedBlock)>) -> Vec<(LogIndex, VouchedBlock)> {
+        let mut without = Vec::new();
+        for piece in inlined.chunks(STAT_NAMES_MAX) {
+            let names: Vec<Multihash> = piece.iter().map(|(_, block)| *block.multihash()).collect();
+            let found = self.blocks.get_many(&names).await.unwrap_or_else(|_| vec![Lookup::Absent; names.len()]);
+            let missing = piece.iter().zip(found).filter(|(_, found)| !matches!(found, Lookup::Present(_)));
+            without.extend(missing.map(|(inlined, _)| inlined.clone()));
+        }
+        without
+    }
+}
+
+/// The inlined blocks of applied entries.
+fn inlined(entries: &[Entry], bodies: &[Decoded], applied: LogIndex) -> Vec<(LogIndex, VouchedBlock)> {
+    let indexes = entries.iter().map(|entry| entry.head.position.index);
+    let applied = indexes.zip(bodies).filter(|(index, _)| *index <= applied);
+    applied.flat_map(|(index, body)| body.inlined().iter().map(move |block| (index, block.clone()))).collect()
+}
+
+/// The blocks in `spoken` that the store lacks.
+///
+/// A missing block is damage, since an entry enters the log only after its blocks are stored. Blocks of entries up to
+/// `applied` are skipped if they are no longer visible: a later entry deleted them. So are blocks that a
+/// bucket has.
+///
+/// # Errors
+/// The store can't report on the blocks. No result is known then.
+pub async fn lost(
+    blocks: &dyn BlockStore,
+    rows: &CatalogReader<Arc<dyn Table>>,
+    applied: LogIndex,
+    spoken: Vec<Spoken>,
+) -> Result<Vec<Spoken>, StoreReadError> {
+    let is_deleted = |name: &Multihash| rows.visible(name).is_ok_and(|row| row.value.is_none());
+    let is_packed = |name: &Multihash| rows.located(name).is_ok_and(|located| located.is_some());
+    let is_unneeded =
+        |spoken: &Spoken| spoken.index <= applied && (is_deleted(&spoken.named.name) || is_packed(&spoken.named.name));
+    let mut lost = Vec::new();
+    for piece in spoken.chunks(STAT_NAMES_MAX) {
+        let names: Vec<Multihash> = piece.iter().map(|spoken| spoken.named.name).collect();
+        let found = blocks.stat_many(&names).await?;
+        let missing = piece.iter().zip(found).filter(|(_, found)| found.is_none()).map(|(spoken, _)| *spoken);
+        lost.extend(missing.filter(|spoken| !is_unneeded(spoken)));
+    }
+    Ok(lost)
+}
+
+const PIECE_BYTES_MAX: u64 = 4 << 20;
+const STAT_NAMES_MAX: usize = 1_000;
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,176 @@
+//! Conversion of snapshots between the catalog, the data plane and the wire.
+
+use std::sync::Arc;
+
+use blockraft_blocks::Multihash;
+use blockraft_catalog::cold::{is_left_in_bucket, without_place};
+use blockraft_catalog::record::DecodeRecordError;
+use blockraft_catalog::{
+    CarriedBond, Clients, Export, ExportPage, ExportRow, Manifest as CatalogManifest, Row, RowError,
+    SnapshotImportError, SnapshotImporter, Table,
+};
+use crate::payloads::{Chunk, Input, Manifest, ManifestRow, Named, Rest, Sealed};
+use blockraft_types::{LogIndex, Membership};
+use blockraft_protocol::snapshot::{DecodeRowsError, SnapshotRow, decode_rows};
+use bytes::Bytes;
+use thiserror::Error;
+use tracing::warn;
+
+use crate::member::chunk_extras::ChunkExtras;
+use crate::member::marker_row::{is_marker, names_marker};
+
+/// The first rows of `page` that fit into a chunk.
+///
+/// `page` begins after `after`.
+#[must_use]
+pub fn chunk_of(after: Option<Multihash>, page: ExportPage, payload_bytes_max: u64) -> Chunk {
+    let mut payload_bytes = 0_u64;
+    let found = page.rows.len();
+    let fits = |row: &ExportRow| {
+        let has_room = payload_bytes < payload_bytes_max;
+        payload_bytes += if is_left_in_bucket(&row.bond) { 0 } else { u64::from(row.row.length) };
+        has_room
+    };
+    let rows: Vec<ManifestRow> = page.rows.into_iter().take_while(fits).map(manifest_row).collect();
+    let is_last = page.next.is_none() && rows.len() == found;
+    Chunk { after, rows, rest: if is_last { Rest::Nothing } else { Rest::More }, clients: Bytes::new() }
+}
+
+/// The encoded sessions and imports of clients, which travel with the last chunk.
+///
+/// # Errors
+/// The table is damaged or can't be read.
+pub fn clients_of(held: &Export<'_>) -> Result<Bytes, RowError> {
+    held.clients().map(|clients| if clients.is_empty() { Bytes::new() } else { clients.encode().into() })
+}
+
+/// The rows of `chunk` that name blocks. Another row only marks a place among the records of gradual pins.
+pub fn block_rows(chunk: &Chunk) -> impl Iterator<Item = &ManifestRow> {
+    chunk.rows.iter().filter(|row| !is_marker(row))
+}
+
+/// A request of the data plane about the snapshot that is being imported.
+#[derive(Debug)]
+pub enum Job {
+    /// Write rows.
+    Import(Chunk),
+    /// Make all rows durable.
+    Seal(Manifest),
+    /// Empty the slot that isn't in force.
+    Clear,
+}
+
+/// Carries out a job and returns the input for the data plane.
+///
+/// Blocks the thread.
+///
+/// # Errors
+/// Every error stops the member: the content of the slot that isn't in force is unknown.
+pub fn perform<P>(
+    importer: &mut SnapshotImporter<Arc<dyn Table>>,
+    job: Job,
+) -> Result<Option<Input<P>>, SnapshotImportError> {
+    match job {
+        Job::Import(chunk) => import(importer, &chunk).map(|()| Some(Input::ChunkImported)),
+        Job::Seal(manifest) => seal(importer, manifest).map(Some),
+        Job::Clear => importer.clear().map(|had| had.then_some(Input::ImportCleared)),
+    }
+}
+
+fn import(importer: &mut SnapshotImporter<Arc<dyn Table>>, chunk: &Chunk) -> Result<(), SnapshotImportError> {
+    if chunk.after.is_none() {
+        importer.restart();
+    }
+    // The first marker ends the blocks.
+    if !chunk.after.is_some_and(names_marker) {
+        let rows: Vec<ExportRow> = block_rows(chunk).map(export_row).collect();
+        importer.put(&rows, chunk.rest == Rest::Nothing || chunk.rows.last().is_some_and(is_marker))?;
+    }
+    let ChunkExtras { clients, records } =
+        ChunkExtras::decode(&chunk.clients).map_err(|source| SnapshotImportError::Clients { source })?;
+    if !records.is_empty() {
+        match importer.put_pins(&records) {
+            // A peer sent wrong records. The snapshot can't be sealed any more, and the data plane asks for another.
+            Err(error @ SnapshotImportError::Pins { .. }) => {
+                warn!(error = &error as &dyn std::error::Error, "refused_pin_records");
+            }
+            written => written?,
+        }
+    }
+    if clients.is_empty() {
+        return Ok(());
+    }
+    importer.put_clients(&Clients::decode(&clients).map_err(|source| SnapshotImportError::Clients { source })?)
+}
+
+fn seal<P>(importer: &SnapshotImporter<Arc<dyn Table>>, manifest: Manifest) -> Result<Input<P>, SnapshotImportError> {
+    let Manifest { position, chain, blocks, bytes, membership, membership_index } = manifest;
+    let state = blockraft_catalog::CatalogState { position, chain, blocks, bytes };
+    let membership = (LogIndex::ZERO < membership_index).then_some((membership_index, membership));
+    let outcome = match importer.seal(&CatalogManifest { state, membership }) {
+        Ok(()) => Sealed::Whole,
+        Err(error @ (SnapshotImportError::Totals { .. } | SnapshotImportError::PinTotals)) => {
+            warn!(error = &error as &dyn std::error::Error, "refused_snapshot");
+            Sealed::Broken
+        }
+        Err(error) => return Err(error),
+    };
+    Ok(Input::ImportSealed { outcome })
+}
+
+/// Converts a manifest for the data plane.
+///
+/// `genesis` is in force until a configuration is committed.
+#[must_use]
+pub fn manifest_of(manifest: &CatalogManifest, genesis: &Membership) -> Manifest {
+    let blockraft_catalog::CatalogState { position, chain, blocks, bytes } = manifest.state;
+    let (membership_index, membership) =
+        manifest.membership.clone().unwrap_or_else(|| (LogIndex::ZERO, genesis.clone()));
+    Manifest { position, chain, blocks, bytes, membership, membership_index }
+}
+
+fn manifest_row(ExportRow { multihash, row, bond }: ExportRow) -> ManifestRow {
+    ManifestRow { named: Named { name: multihash, length: row.length }, created: row.created, bond }
+}
+
+fn export_row(ManifestRow { named, created, bond }: &ManifestRow) -> ExportRow {
+    let row = Row { length: named.length, created: *created };
+    ExportRow { multihash: named.name, row, bond: bond.clone() }
+}
+
+/// Converts a row for sending.
+#[must_use]
+pub fn sent_row(ManifestRow { named, created, bond }: &ManifestRow) -> SnapshotRow {
+    SnapshotRow { multihash: named.name, length: named.length, created: *created, bond: bond.clone() }
+}
+
+/// Why received bytes aren't a valid chunk.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum ChunkError {
+    /// The rows can't be read.
+    #[error("reading a chunk's rows")]
+    Rows(#[from] DecodeRowsError),
+    /// The sessions, the imports or a bond can't be decoded.
+    #[error("reading a snapshot chunk's links, pins, sessions or imports")]
+    Record(#[from] DecodeRecordError),
+}
+
+/// Decodes a received chunk: `body` holds the rows directly after `after`.
+///
+/// # Errors
+/// The bytes are not a valid chunk.
+pub fn received_chunk(after: Option<Multihash>, rest: Rest, body: &Bytes) -> Result<Chunk, ChunkError> {
+    let (rows, clients) = decode_rows(body)?;
+    ChunkExtras::decode(&clients)?;
+    let chunk = Chunk { after, rows: rows.into_iter().map(received_row).collect(), rest, clients };
+    for row in block_rows(&chunk) {
+        Some(without_place(&row.bond)?).filter(|bond| !bond.is_empty()).map(CarriedBond::decode).transpose()?;
+    }
+    Ok(chunk)
+}
+
+/// Converts a received row.
+fn received_row(SnapshotRow { multihash, length, created, bond }: SnapshotRow) -> ManifestRow {
+    ManifestRow { named: Named { name: multihash, length }, created, bond }
+}

@@ -1,0 +1,83 @@
+//! The selection of commands that share a log entry.
+//!
+//! A batch is accepted or refused as a whole, and a leader with a full disk refuses puts. Puts therefore never share a
+//! batch with other commands: a refusal would also hit the deletes that make room, and the commands that open the
+//! sessions of puts. Only [`RequestCommand::PinLeaf`] and [`RequestCommand::CommitFolders`] count as puts: each follows the
+//! puts of its blocks. Commands for a bucket are apart because they pass gates that stop other writes, and
+//! [`RequestCommand::RaiseVersion`] because a leader may refuse it for a member's release.
+
+use blockraft_catalog::batch::{BatchBuilder, BatchLimits, PushError};
+use blockraft_catalog::{AnyCommand, Command, GraphCommand, Request, RequestCommand};
+use bytes::Bytes;
+
+use crate::member::config::NodeLimits;
+
+/// A command waiting for a place in an entry, and the receiver of its result.
+#[derive(Clone, Debug)]
+pub struct Submission<T> {
+    /// The command.
+    pub request: Request,
+    /// The receiver of the result.
+    pub asker: T,
+}
+
+/// A batch, ready to be proposed.
+#[derive(Clone, Debug)]
+pub struct Filled<T> {
+    /// The body of the entry.
+    pub body: Bytes,
+    /// The receivers of the commands' results, in order.
+    pub askers: Vec<T>,
+    /// The receivers of commands that fit in no batch.
+    pub refused: Vec<T>,
+}
+
+/// The commands that may share a batch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Kind {
+    Put,
+    Raise,
+    Cold,
+    Other,
+}
+
+/// Moves as many commands of the first command's kind as fit from `gathered` into a batch.
+pub fn fill<T>(gathered: &mut Vec<Submission<T>>, limits: BatchLimits) -> Filled<T> {
+    let kind = |submission: &Submission<T>| match submission.request.command {
+        AnyCommand::Basic(Command::Put { .. })
+        | AnyCommand::Graph(GraphCommand::Request(RequestCommand::CommitFolders(_))) => Kind::Put,
+        AnyCommand::Graph(GraphCommand::Request(ref command)) if command.pins_leaf() => Kind::Put,
+        AnyCommand::Graph(GraphCommand::Request(RequestCommand::RaiseVersion(_))) => Kind::Raise,
+        AnyCommand::Graph(GraphCommand::Cold(_)) => Kind::Cold,
+        _ => Kind::Other,
+    };
+    let first = gathered.first().map(kind);
+    let mut batch = BatchBuilder::new(limits);
+    let (mut askers, mut refused) = (Vec::with_capacity(gathered.len()), Vec::new());
+    let mut submissions = core::mem::take(gathered).into_iter();
+    while let Some(submission) = submissions.next() {
+        if Some(kind(&submission)) != first {
+            gathered.push(submission);
+            continue;
+        }
+        match batch.push(submission.request.clone()) {
+            Ok(()) => askers.push(submission.asker),
+            Err(PushError::Full) => {
+                gathered.push(submission);
+                gathered.extend(submissions);
+                break;
+            }
+            Err(_) => refused.push(submission.asker),
+        }
+    }
+    Filled { body: batch.finish(), askers, refused }
+}
+
+/// The limits for the batches of a node: the catalog's defaults, with the node's limit for inlined blocks.
+#[must_use]
+pub fn limits(limits: &NodeLimits) -> BatchLimits {
+    BatchLimits { inline_bytes_max: limits.inline_bytes_max as usize, ..BatchLimits::default() }
+}
+
+#[cfg(test)]
+mod tests;
