@@ -53,6 +53,7 @@
 //!
 //! [`ServerError`], whose [`kind`](ServerError::kind) says what to do next.
 
+pub mod native;
 pub mod address;
 pub mod backup;
 pub mod birth;

@@ -11,7 +11,7 @@ use blockraft_http::Drain;
 use blockraft_node::{Node, Standing, StopReason};
 use blockraft_peers::known_members::{Disowned, KnownMembers};
 use blockraft_peers::witness_file::keep_marks;
-use blockraft_service::{About, Service};
+use crate::native::{About, Service};
 use blockraft_transport::Transport;
 use blockraft_transport_quic::ClientListener;
 use blockraft_types::{LogIndex, NodeId};

@@ -9,10 +9,10 @@ use blockraft_types::Position;
 use blockraft_protocol::client::graph::{CoveringPin, NAMED_PINS_MAX, NamedPin, Note, PINS_MAX, Pin, PinId};
 use blockraft_protocol::client::{GiveUpReason, GraphAnswer, PinRows, PinSearch, Refusal};
 
-use crate::operations::unread;
-use crate::owners::pin_set;
-use crate::pinning::{Done, refused, told};
-use crate::served::Served;
+use crate::native::operations::unread;
+use crate::native::owners::pin_set;
+use crate::native::pinning::{Done, refused, told};
+use crate::native::served::Served;
 
 pub(crate) async fn search(served: &Served, search: &PinSearch, owner: Option<&str>) -> Done {
     let pins = match pin_set(served, owner) {

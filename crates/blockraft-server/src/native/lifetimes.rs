@@ -6,11 +6,11 @@ use blockraft_types::Turn;
 use blockraft_protocol::client::reference::KeptVersions;
 use blockraft_protocol::client::{GraphAnswer, PinEdit, PinOptions, PinTerms};
 
-use crate::operations::unread;
-use crate::owners::{over_quota, pin_set};
-use crate::pinning::{Done, refused};
-use crate::references::label;
-use crate::served::Served;
+use crate::native::operations::unread;
+use crate::native::owners::{over_quota, pin_set};
+use crate::native::pinning::{Done, refused};
+use crate::native::references::label;
+use crate::native::served::Served;
 
 pub(crate) async fn set_expiry(
     served: &Served,

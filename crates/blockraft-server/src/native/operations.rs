@@ -18,10 +18,10 @@ use futures::FutureExt;
 use futures::future::try_join;
 use tracing::warn;
 
-use crate::answer_room::Share;
-use crate::reads;
-use crate::served::Served;
-use crate::status;
+use crate::native::answer_room::Share;
+use crate::native::reads;
+use crate::native::served::Served;
+use crate::native::status;
 
 /// Performs a request.
 ///

@@ -15,11 +15,11 @@ use blockraft_protocol::client::swarm::{
 };
 use blockraft_protocol::client::{GiveUpReason, PinTerms, Refusal, Response};
 
-use crate::actions;
-use crate::operations::{ADMINISTRATOR, unread, unwritten};
-use crate::owners;
-use crate::pin_lists::{stored_id, told_id};
-use crate::served::Served;
+use crate::native::actions;
+use crate::native::operations::{ADMINISTRATOR, unread, unwritten};
+use crate::native::owners;
+use crate::native::pin_lists::{stored_id, told_id};
+use crate::native::served::Served;
 
 /// The frame of the answer, or of a refusal. Only the administrator may touch private keys, publish and unpublish.
 pub(crate) async fn answer(

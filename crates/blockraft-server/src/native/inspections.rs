@@ -5,8 +5,8 @@ use blockraft_node::{CatalogAudit, Node, ReadError};
 use blockraft_transport_quic::ClientName;
 use blockraft_protocol::client::{GiveUpReason, Inspection, InspectionAnswer, Refusal, Response, ScrubCursor, ScrubPage};
 
-use crate::operations::ADMINISTRATOR;
-use crate::served::Served;
+use crate::native::operations::ADMINISTRATOR;
+use crate::native::served::Served;
 
 /// The frame of the answer, or of a refusal.
 pub(crate) async fn perform(

@@ -7,9 +7,9 @@ use blockraft_types::Turn;
 use blockraft_protocol::client::owner::{self as wire, OWNERS_MAX};
 use blockraft_protocol::client::{GraphAnswer, ListedOwner, PinTerms};
 
-use crate::operations::unread;
-use crate::pinning::{Done, added, refused, undone};
-use crate::served::Served;
+use crate::native::operations::unread;
+use crate::native::pinning::{Done, added, refused, undone};
+use crate::native::served::Served;
 
 /// The pins of an owner, or all pins.
 pub(crate) fn pin_set(served: &Served, owner: Option<&str>) -> Result<PinSet, PinError> {

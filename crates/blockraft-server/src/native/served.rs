@@ -8,8 +8,8 @@ use std::time::Instant;
 use blockraft_node::Node;
 use blockraft_types::NodeId;
 
-use crate::names::Names;
-use crate::read_failures::ReadFailures;
+use crate::native::names::Names;
+use crate::native::read_failures::ReadFailures;
 
 /// A node, with facts unknown to the node itself.
 #[derive(Clone, Debug)]

@@ -4,7 +4,7 @@ use blockraft_node::{BucketPhase, ReadBatch, ReadError};
 use blockraft_protocol::client::Found;
 use futures::future::join_all;
 
-use crate::served::Served;
+use crate::native::served::Served;
 
 /// The first `count` blocks of a batch, or fewer after a failure of the bucket, so that the answer comes in time.
 pub(crate) async fn first_blocks(served: &Served, batch: &ReadBatch, count: usize) -> Result<Vec<Found>, ReadError> {

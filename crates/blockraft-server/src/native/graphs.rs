@@ -8,14 +8,14 @@ use blockraft_types::{ImportId, Position, Turn};
 use blockraft_protocol::client::graph::{CollectPurpose, CollectionMode, GraphAnswer, GraphOperation, Survey};
 use blockraft_protocol::client::{GiveUpReason, GraphChange, GraphRequest, GraphResponse, Refusal};
 
-use crate::actions;
-use crate::lifetimes;
-use crate::operations::{ADMINISTRATOR, unread, unwritten};
-use crate::owners;
-use crate::pin_lists;
-use crate::pinning::{self, Done, undone};
-use crate::references;
-use crate::served::Served;
+use crate::native::actions;
+use crate::native::lifetimes;
+use crate::native::operations::{ADMINISTRATOR, unread, unwritten};
+use crate::native::owners;
+use crate::native::pin_lists;
+use crate::native::pinning::{self, Done, undone};
+use crate::native::references;
+use crate::native::served::Served;
 
 /// Performs a request.
 pub(crate) async fn perform(served: &Served, client: &ClientName, request: GraphRequest) -> GraphResponse {

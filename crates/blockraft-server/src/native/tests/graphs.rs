@@ -13,8 +13,8 @@ use blockraft_protocol::client::{
 };
 
 use super::{answer, client, config, put, service, service_of, start, virtual_time};
-use crate::Service;
-use crate::service::Answering;
+use crate::native::Service;
+use crate::native::service::Answering;
 
 pub(super) async fn ask(service: &Service, name: &str, operation: GraphOperation) -> GraphResponse {
     let (head, tail) = GraphRequest { position: Position::ZERO, operation }.encode().unwrap().into_parts();

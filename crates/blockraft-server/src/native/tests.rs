@@ -5,11 +5,11 @@ mod graphs;
 mod mutated;
 mod outcomes;
 mod references;
-#[path = "../../../tests/src/settle.rs"]
+#[path = "../../../../tests/src/settle.rs"]
 #[allow(dead_code, unreachable_pub, reason = "shared with the cluster tests")]
 mod settle;
 mod swarm;
-#[path = "../../../tests/src/virtual_time.rs"]
+#[path = "../../../../tests/src/virtual_time.rs"]
 #[allow(unreachable_pub, reason = "shared with the cluster tests")]
 mod virtual_time;
 
@@ -33,8 +33,8 @@ use bytes::Bytes;
 use futures::future::join_all;
 use tokio::time::timeout;
 
-use crate::service::Answering;
-use crate::{About, Service};
+use crate::native::service::Answering;
+use crate::native::{About, Service};
 
 /// A service whose node takes blocks of up to `block_bytes_max` bytes.
 async fn service(block_bytes_max: u64) -> Service {

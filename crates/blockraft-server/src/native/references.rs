@@ -7,9 +7,9 @@ use blockraft_types::{ImportId, Position, Turn};
 use blockraft_protocol::client::reference::{ListedReference, REFERENCES_MAX, Reference, ReferenceChange, Setting};
 use blockraft_protocol::client::{Consistency, GiveUpReason, GraphAnswer, Refusal};
 
-use crate::operations::{at, unread};
-use crate::pinning::{Done, undone};
-use crate::served::Served;
+use crate::native::operations::{at, unread};
+use crate::native::pinning::{Done, undone};
+use crate::native::served::Served;
 
 pub(crate) async fn read(served: &Served, name: String, consistency: Consistency, seen: Position) -> Done {
     let found = served.node.reference(label(name)?, at(consistency, seen)).await;

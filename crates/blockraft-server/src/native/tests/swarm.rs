@@ -19,9 +19,9 @@ use blockraft_protocol::client::{GiveUpReason, Refusal, Response};
 use tokio::sync::watch;
 use tokio::time::Duration;
 
-use crate::service::{Answering, Service};
-use crate::tests::settle::settle;
-use crate::tests::{client, config, service, service_of, start, virtual_time};
+use crate::native::service::{Answering, Service};
+use crate::native::tests::settle::settle;
+use crate::native::tests::{client, config, service, service_of, start, virtual_time};
 
 /// A swarm with 100 keys, whose peer sends a block once the test has given it one.
 #[derive(Clone, Debug)]

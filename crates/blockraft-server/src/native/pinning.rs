@@ -8,8 +8,8 @@ use blockraft_types::{Position, Turn};
 use blockraft_protocol::client::graph::{MISSING_MAX, REASON_BYTES_MAX, Vertex};
 use blockraft_protocol::client::{GraphAnswer, Refusal};
 
-use crate::operations::{unread, unwritten};
-use crate::served::Served;
+use crate::native::operations::{unread, unwritten};
+use crate::native::served::Served;
 
 pub(crate) type Done = Result<(Position, GraphAnswer), Refusal>;
 

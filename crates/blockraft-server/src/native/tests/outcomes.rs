@@ -11,7 +11,7 @@ use blockraft_protocol::client::{
 use bytes::Bytes;
 
 use super::{answer, ask, config, service_of, start, virtual_time};
-use crate::Service;
+use crate::native::Service;
 
 /// A service with its node, which leads. Requests give up after half a second.
 async fn served() -> (Service, Node) {

@@ -11,8 +11,8 @@ use blockraft_protocol::client::{
 };
 use bytes::Bytes;
 
-use crate::actions::{Action, Audited, Object};
-use crate::references::OWN_NAMES;
+use crate::native::actions::{Action, Audited, Object};
+use crate::native::references::OWN_NAMES;
 
 /// The records of a request under way.
 pub(crate) struct Records {

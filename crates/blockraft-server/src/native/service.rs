@@ -13,16 +13,16 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 use tracing::{debug, error};
 
-use crate::answer_room::{AnswerRoom, Share};
-use crate::audit::Records;
-use crate::buckets;
-use crate::dumps;
-use crate::graphs;
-use crate::inspections;
-use crate::names::Names;
-use crate::operations;
-use crate::served::{About, Served};
-use crate::swarm;
+use crate::native::answer_room::{AnswerRoom, Share};
+use crate::native::audit::Records;
+use crate::native::buckets;
+use crate::native::dumps;
+use crate::native::graphs;
+use crate::native::inspections;
+use crate::native::names::Names;
+use crate::native::operations;
+use crate::native::served::{About, Served};
+use crate::native::swarm;
 
 /// Serves the clients of a node.
 #[derive(Clone, Debug)]

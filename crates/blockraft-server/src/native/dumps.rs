@@ -4,9 +4,9 @@ use blockraft_types::frames::frame::{EncodeError, Frame};
 use blockraft_transport_quic::ClientName;
 use blockraft_protocol::client::{DUMP_BYTES_MAX, DumpOperation, GiveUpReason, Refusal, Response, RetryLaterReason};
 
-use crate::answer_room::Share;
-use crate::operations::{ADMINISTRATOR, unread};
-use crate::served::Served;
+use crate::native::answer_room::Share;
+use crate::native::operations::{ADMINISTRATOR, unread};
+use crate::native::served::Served;
 
 pub(crate) async fn answer(
     served: &Served,

@@ -5,8 +5,8 @@ use blockraft_node::BucketError;
 use blockraft_transport_quic::ClientName;
 use blockraft_protocol::client::{BucketAnswer, BucketOperation, GiveUpReason, Refusal, Response, RetryElsewhereReason};
 
-use crate::operations::{ADMINISTRATOR, elsewhere};
-use crate::served::Served;
+use crate::native::operations::{ADMINISTRATOR, elsewhere};
+use crate::native::served::Served;
 
 /// The frame of the answer, or of a refusal.
 pub(crate) async fn answer(
