@@ -1,5 +1,6 @@
 //! Backups of a running cluster, and restores into a new data directory. The crate `blockraft-backup` keeps the backups.
 
+pub mod repository;
 mod denylists;
 mod left_out_keys;
 mod names;

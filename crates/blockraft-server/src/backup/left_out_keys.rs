@@ -1,6 +1,6 @@
 //! The cluster's record that its last backup left keys out: a reference with their number, which exists only then.
 
-use blockraft_backup::Backup;
+use crate::backup::repository::Backup;
 use blockraft_catalog::{Reserved, Target};
 use blockraft_client::{Client, Consistency, GraphError, ReferenceChange};
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, ensure};
-use blockraft_backup::SwarmKey;
+use crate::backup::repository::SwarmKey;
 use blockraft_catalog::{Catalog, ReferenceChange, Reserved, Table, Target};
 use blockraft_client::SELF_KEY;
 use blockraft_log::Anchor;
@@ -99,7 +99,7 @@ const PAGE: usize = 100;
 mod tests {
     use std::time::Duration;
 
-    use blockraft_backup::SwarmKey;
+    use crate::backup::repository::SwarmKey;
     use blockraft_catalog::Target;
     use blockraft_types::NodeId;
 

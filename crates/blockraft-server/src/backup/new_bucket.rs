@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::{Context, ensure};
-use blockraft_backup::{Backup, Lack, OnLack, Patience, Repository};
+use crate::backup::repository::{Backup, Lack, OnLack, Patience, Repository};
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::cold::{Amount, Backfill, ColdChange, ColdCommand, Epoch, Offsets, Stamp, Tier};
 use blockraft_catalog::{ClusterVersion, Label, Names, RequestCommand};

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context, ensure};
-use blockraft_backup::{ANCESTOR_REFERENCES, Backup, FORMATION_REFERENCE, Lack, OnLack, Repository};
+use crate::backup::repository::{ANCESTOR_REFERENCES, Backup, FORMATION_REFERENCE, Lack, OnLack, Repository};
 use blockraft_blocks::BlockStore;
 use blockraft_blocks_segment::{Options as SegmentOptions, SegmentStore};
 use blockraft_catalog::dump::DumpImporter;
@@ -87,7 +87,7 @@ pub struct Restored {
 ///
 /// # Errors
 /// The folder can't be used, or the backup can't be read. [`find_cause`](ServerError::find_cause) finds a
-/// [`BackupError`](blockraft_backup::BackupError).
+/// [`BackupError`](crate::backup::repository::BackupError).
 pub async fn restore(
     repository: &Repository,
     backup: &Backup,

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, UNIX_EPOCH};
 
-use blockraft_backup::{Backup, BackupError, Repository};
+use crate::backup::repository::{Backup, BackupError, Repository};
 use blockraft_blocks::limits::BLOCK_BYTES_MAX;
 use blockraft_blocks::{Cid, Codec};
 use blockraft_catalog::dump::DumpedPin;

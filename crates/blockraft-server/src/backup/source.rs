@@ -2,7 +2,7 @@
 
 use anyhow::Context;
 use async_trait::async_trait;
-use blockraft_backup::{Backup, Cause, FORMATION_REFERENCE, Source, SourcePage, SwarmKey};
+use crate::backup::repository::{Backup, Cause, FORMATION_REFERENCE, Source, SourcePage, SwarmKey};
 use blockraft_blocks::{Block, Cid, Codec, Multihash};
 use blockraft_catalog::Target;
 use blockraft_catalog::dump::LAST_BACKUP;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use blockraft_backup::{Cause, FORMATION_REFERENCE, Repository, Source, SourcePage};
+use crate::backup::repository::{Cause, FORMATION_REFERENCE, Repository, Source, SourcePage};
 use blockraft_blocks::{Block, HashCode, Multihash};
 use blockraft_catalog::Target;
 use blockraft_client::{Client, ClientConfig, ReferenceChange};

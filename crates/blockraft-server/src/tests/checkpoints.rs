@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use blockraft_backup::{Depth, OnLack, Repository};
+use crate::backup::repository::{Depth, OnLack, Repository};
 use blockraft_blocks::{Block, Cid, HashCode};
 use blockraft_blocks_segment::{Options, SegmentStore};
 use blockraft_catalog::{Label, ReferenceChange, Target};

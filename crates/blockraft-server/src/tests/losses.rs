@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use blockraft_backup::{BackupError, Created, Depth, OnLack, Repository};
+use crate::backup::repository::{BackupError, Created, Depth, OnLack, Repository};
 use blockraft_client::{Client, ClientConfig};
 use blockraft_objects::MemoryObjects;
 use blockraft_objects_s3::{S3Settings, Target};

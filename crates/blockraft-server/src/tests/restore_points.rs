@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use blockraft_backup::{Backup, BackupError, Depth, Repository};
+use crate::backup::repository::{Backup, BackupError, Depth, Repository};
 use blockraft_node::{AuditScope, BucketOperation, ColdPolicy};
 use blockraft_objects_s3::{S3Settings, Target};
 use futures::future::join_all;

@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use blockraft_backup::Repository;
+use crate::backup::repository::Repository;
 use blockraft_blocks::hooked::Hooked;
 use blockraft_blocks::{Block, BlockStore, HashCode, MemoryStore};
 use blockraft_catalog::MemoryTable;

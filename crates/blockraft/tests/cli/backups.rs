@@ -277,7 +277,7 @@ fn a_prune_warns_of_backups_without_a_formation_until_they_are_removed() {
     let create = || text(&node.done(&["backup", "create", "safe"])[0]["id"]);
     let id = create();
     let manifest = node.folder().join("safe/manifests").join(&id);
-    let mut old = blockraft_backup::Backup::decode(&id, &fs::read(&manifest).unwrap()).unwrap();
+    let mut old = blockraft_server::backup::repository::Backup::decode(&id, &fs::read(&manifest).unwrap()).unwrap();
     old.formation = None;
     fs::write(&manifest, old.encode()).unwrap();
     create();

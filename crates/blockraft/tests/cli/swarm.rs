@@ -171,7 +171,7 @@ fn create_verify_and_status_tell_that_a_backup_left_a_key_out() {
     // Release 0.7.0 wrote no list.
     let id = backup["id"].as_str().unwrap();
     let manifest = node.folder().join("clear/manifests").join(id);
-    let mut old = blockraft_backup::Backup::decode(id, &fs::read(&manifest).unwrap()).unwrap();
+    let mut old = blockraft_server::backup::repository::Backup::decode(id, &fs::read(&manifest).unwrap()).unwrap();
     old.missing_keys.clear();
     fs::write(&manifest, old.encode()).unwrap();
     let verified = node.run(&["backup", "verify", "clear", "--json"]);

@@ -1,6 +1,6 @@
 //! `blockraft backup create`.
 
-use blockraft_backup::{BackupError, Created, OnLack};
+use blockraft_server::backup::repository::{BackupError, Created, OnLack};
 use blockraft_blocks::{Cid, Codec};
 use blockraft_client::GraphError;
 use blockraft_protocol::health::catalog_fault;

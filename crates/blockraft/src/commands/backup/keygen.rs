@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use blockraft_backup::EncryptionKey;
+use blockraft_server::backup::repository::EncryptionKey;
 use blockraft_transport_quic::pki::files::write_secret;
 use clap::Args;
 use serde_json::json;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use blockraft_backup::{Backup, BackupError, Repository};
+use blockraft_server::backup::repository::{Backup, BackupError, Repository};
 use blockraft_blocks::Cid;
 use blockraft_blocks::stand_in::StandIn;
 use blockraft_catalog::dump::DumpPage;

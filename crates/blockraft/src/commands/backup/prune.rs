@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use blockraft_backup::{BackupError, Listing, Pruned, Repository, Retention};
+use blockraft_server::backup::repository::{BackupError, Listing, Pruned, Repository, Retention};
 use clap::{ArgGroup, Args, value_parser};
 use serde_json::json;
 

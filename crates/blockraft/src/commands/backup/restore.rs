@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use blockraft_backup::{BackupError, OnLack, Search};
+use blockraft_server::backup::repository::{BackupError, OnLack, Search};
 use blockraft_blocks::Cid;
 use blockraft_input::shell::{ShellCommand, word};
 use blockraft_input::shown::escaped;

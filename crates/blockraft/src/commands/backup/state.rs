@@ -1,6 +1,6 @@
 //! Chooses the state for `blockraft backup restore --data`, and tells what was skipped.
 
-use blockraft_backup::{Backup, BackupError, Intact, Repository, Search};
+use blockraft_server::backup::repository::{Backup, BackupError, Intact, Repository, Search};
 
 use crate::output::Output;
 

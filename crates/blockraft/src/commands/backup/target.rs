@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use blockraft_backup::{BackupError, EncryptionKey, Patience, Repository};
+use blockraft_server::backup::repository::{BackupError, EncryptionKey, Patience, Repository};
 use blockraft_client::GraphError;
 use blockraft_input::value;
 use blockraft_objects_s3::{S3Settings, Target};

@@ -1,6 +1,6 @@
 //! `blockraft backup verify`.
 
-use blockraft_backup::{BackupError, Depth, Verified};
+use blockraft_server::backup::repository::{BackupError, Depth, Verified};
 use blockraft_input::shown::escaped;
 use clap::Args;
 use serde_json::json;

@@ -1,0 +1,101 @@
+//! Incremental backups of a blockraft cluster in an object store.
+//!
+//! A [`Repository`] stores any number of backups and deduplicates their blocks. Each backup captures one state of the
+//! catalog, and is complete once its manifest is written. `blockraft-packs` describes the formats. Backups are made by a
+//! client, so nodes need neither credentials for the target nor a special log command.
+//!
+//! # Steps of a backup
+//!
+//! 1. The client writes a lock, and reads all pack indexes into a temporary file that is sorted by multihash. It rereads a
+//!    share of the packs, and drops damaged copies from their indexes.
+//! 2. A node gets a read index, suspends log compaction, and opens a fixed view of its catalog. The client copies this
+//!    *dump* to a temporary file.
+//! 3. The client fetches the missing blocks in log order, verifies their hashes, and uploads them as packs. The node
+//!    retains deleted blocks meanwhile, for up to an hour, unless its disk is full.
+//! 4. If the node fails, or a deleted block is no longer available, the client finishes its packs and starts again.
+//! 5. The client uploads the whole catalog and finally the manifest, checking its lock before and after.
+//!
+//! A restore installs the dump as the snapshot of a new cluster, without the old members, sessions and open imports.
+//! The new log starts at the backup's position, because block ages and pin ids are log indexes.
+//!
+//! # Lost blocks
+//!
+//! A block is *lost* if no member has it in two passes, on disk or in the bucket, and its record is the same in both
+//! dumps. While a member or the bucket is down, an unreadable block makes the backup fail instead. The backup keeps the
+//! record, and the manifest counts the block. Once the block is uploaded again, the next backup also completes the
+//! earlier ones.
+//!
+//! # Dependencies
+//!
+//! Layer 3, built on the interface in `blockraft-objects`, which `blockraft-objects-s3` implements for buckets and
+//! directories. The `backup` module of `blockraft-server` reads a cluster as a [`Source`] and restores into a new data
+//! directory.
+//!
+//! # Example
+//!
+//! ```
+//! use blockraft_server::backup::repository::{BackupError, Repository, Retention, Source};
+//!
+//! async fn nightly(repository: &Repository, cluster: &mut dyn Source) -> Result<(), BackupError> {
+//!     let created = repository.create(cluster).await?;
+//!     println!("{}: {} new blocks", created.backup.id, created.new_blocks);
+//!     repository.prune(&Retention::default().keep_last(7)).await?;
+//!     Ok(())
+//! }
+//! ```
+//!
+//! # Limits
+//!
+//! Block lists are sorted in temporary files, so memory use grows by less than a byte per block. Sorting blocks the
+//! calling thread, so don't run backups on a node's runtime.
+//!
+//! In S3, a key with control characters, `//` or `..` under one of the backup's own prefixes makes a listing fail.
+
+mod bucket;
+mod catalog_chunks;
+mod clock;
+mod create;
+mod dry_import;
+mod encryption;
+mod entries;
+mod error;
+mod formation;
+mod histories;
+mod intact;
+mod inventory;
+mod lineage;
+mod lock;
+mod named_blocks;
+mod omitted_keys;
+mod pack_reader;
+mod pack_writer;
+mod patience;
+mod points;
+mod prune;
+mod recheck;
+mod opened;
+mod restore;
+mod retention;
+mod source;
+mod swarm_keys;
+mod verify;
+
+pub use blockraft_objects_age::EncryptionKey;
+pub use blockraft_node_core::packs::manifest::Backup;
+pub use create::Created;
+pub use error::{BackupError, Cause};
+pub use formation::FORMATION_REFERENCE;
+pub use histories::Histories;
+pub use intact::{Intact, Search};
+#[doc(hidden)]
+pub use lineage::ANCESTOR_REFERENCES;
+pub use patience::Patience;
+pub use prune::Pruned;
+pub use opened::{Listing, Repository};
+pub use restore::{Lack, OnLack};
+pub use retention::Retention;
+pub use source::{Source, SourcePage, SwarmKey};
+pub use verify::{Depth, Verified};
+
+#[cfg(test)]
+mod tests;

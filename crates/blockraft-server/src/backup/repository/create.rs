@@ -1,0 +1,251 @@
+//! Makes a backup: the blocks that the repository lacks, then the catalog, then the manifest.
+
+use std::collections::BTreeMap;
+
+use blockraft_blocks::Multihash;
+use blockraft_catalog::CatalogState;
+use blockraft_catalog::dump::DumpPage;
+use blockraft_node_core::packs::manifest::{self, Backup};
+use blockraft_types::Position;
+use futures::{StreamExt, TryStreamExt, stream};
+use tokio::sync::mpsc;
+
+use crate::backup::repository::catalog_chunks::Spool;
+use crate::backup::repository::clock::now;
+use crate::backup::repository::dry_import::DryImport;
+use crate::backup::repository::entries::{Entries, Entry, Order, Sorter};
+use crate::backup::repository::error::BackupError;
+use crate::backup::repository::inventory::{Access, Inventory};
+use crate::backup::repository::lock::{Lock, Purpose};
+use crate::backup::repository::pack_writer::{Check, PackWriter};
+use crate::backup::repository::recheck::Rechecked;
+use crate::backup::repository::opened::Repository;
+use crate::backup::repository::restore::OnLack;
+use crate::backup::repository::source::{Source, SourcePage};
+use crate::backup::repository::swarm_keys::KeyStore;
+use crate::backup::repository::{formation, lineage, omitted_keys};
+
+/// A new backup, and its cost.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Created {
+    /// The backup.
+    pub backup: Backup,
+    /// The number of blocks that were copied.
+    pub new_blocks: u64,
+    /// The bytes of all new packs, indexes and chunks of the catalog.
+    pub written_bytes: u64,
+    /// The first 10,000 of the [lost blocks](Backup::lost_blocks).
+    pub lost: Vec<Multihash>,
+    /// The bytes of the earlier packs that were read again.
+    pub reread_bytes: u64,
+    /// The keys of those that were damaged. Their blocks were copied again, as far as the source still has them.
+    pub damaged_packs: Vec<String>,
+}
+
+/// One state of the cluster.
+struct Dump {
+    state: CatalogState,
+    formation: Option<u64>,
+    ancestors: BTreeMap<String, Position>,
+    /// The names of the cluster's IPNS keys.
+    ipns_keys: Vec<String>,
+    spool: Spool,
+    /// The blocks without a copy in the repository, in log order: the blocks of a file then share packs.
+    lacking: Entries,
+}
+
+impl Repository {
+    /// Stores one state of `source`, no older than the call.
+    ///
+    /// First rereads a share of the packs, and copies the blocks of damaged ones again. The share is at least 1 GiB, and
+    /// otherwise at most a quarter. With a backup at least every week, each pack is reread every 30 days.
+    ///
+    /// A call that fails or is dropped leaves packs, which the next call uses.
+    ///
+    /// # Errors
+    /// See [`BackupError`].
+    pub async fn create(&self, source: &mut dyn Source) -> Result<Created, BackupError> {
+        self.create_with(source, OnLack::Fail).await
+    }
+
+    /// As [`create`](Self::create). With [`OnLack::GoOn`], the backup is made without the blocks that the source has
+    /// [lost](Created::lost).
+    ///
+    /// # Errors
+    /// See [`BackupError`].
+    pub async fn create_with(&self, source: &mut dyn Source, on_lack: OnLack) -> Result<Created, BackupError> {
+        self.refuse_bucket().await?;
+        self.mark_if_encrypted().await?;
+        let lock = Lock::store(&self.direct, self.patience(), Purpose::Create).await?;
+        lock.around(self.lock_lifetime, self.create_locked(source, on_lack, &lock)).await
+    }
+
+    async fn create_locked(
+        &self,
+        source: &mut dyn Source,
+        on_lack: OnLack,
+        lock: &Lock<'_>,
+    ) -> Result<Created, BackupError> {
+        let (mut new_blocks, mut written_bytes) = (0, 0);
+        let mut missed = Sorter::new(Order::Name)?.finish()?;
+        let start = source.time().await.unwrap_or_else(now);
+        let Rechecked { record, bytes: reread_bytes, damaged: damaged_packs, inventory: mut loaded } =
+            self.recheck(start).await?;
+        for _ in 0..PASSES_MAX {
+            let inventory = match loaded.take() {
+                Some(inventory) => inventory,
+                None => Inventory::load(&self.store, Access::Write).await?,
+            };
+            let time = source.time().await.unwrap_or_else(now);
+            let Some(Dump { state, formation, ancestors, ipns_keys, spool, lacking }) =
+                read_dump(source, &inventory).await?
+            else {
+                continue;
+            };
+            let (missing, written) = self.copy(source, &lacking).await?;
+            new_blocks += lacking.count - missing.count;
+            written_bytes += written;
+            let earlier = std::mem::replace(&mut missed, missing);
+            // The next state lacks the deleted blocks, and has few new ones.
+            let Some(lost) = missed_twice(&earlier, &missed)? else { continue };
+            if let (Some(&first), OnLack::Fail) = (lost.first(), on_lack) {
+                return Err(BackupError::Lost { blocks: missed.count, first });
+            }
+            let (id, CatalogState { position, blocks, bytes, .. }) = (manifest::id(time, rand::random()), state);
+            let chunks = spool.upload(&*self.store, &id).await?;
+            written_bytes += chunks.iter().map(|(length, _)| length).sum::<u64>();
+            let cluster = source.cluster().to_string();
+            let mut backup = Backup::new(id, cluster, time, position, (blocks, bytes));
+            (backup.chunks, backup.formation, backup.lost_blocks) = (chunks, formation, missed.count);
+            backup.ancestors = ancestors;
+            backup.recheck = Some(record);
+            match KeyStore::of(self) {
+                Some(store) => written_bytes += store.save(source, &mut backup).await?,
+                None => backup.missing_keys = omitted_keys::describe(&ipns_keys, omitted_keys::NOT_ENCRYPTED),
+            }
+            if backup.swarm_keys.is_none() && backup.missing_keys.is_empty() {
+                backup.missing_keys = omitted_keys::describe(&ipns_keys, omitted_keys::NO_SWARM);
+            }
+            self.publish(&backup, lock).await?;
+            return Ok(Created { backup, new_blocks, written_bytes, lost, reread_bytes, damaged_packs });
+        }
+        Err(BackupError::Outrun)
+    }
+
+    /// Copies the blocks that the source still has. Returns the others by name, and the bytes written.
+    async fn copy(&self, source: &dyn Source, lacking: &Entries) -> Result<(Entries, u64), BackupError> {
+        let fetch = |batch: std::io::Result<Vec<Entry>>| async move {
+            let batch = batch?;
+            let wanted = batch.iter().map(|entry| (entry.name, entry.length)).collect();
+            let mut blocks = source.blocks(wanted).await.map_err(BackupError::Source)?;
+            blocks.resize(batch.len(), None);
+            Ok::<Vec<_>, BackupError>(batch.into_iter().zip(blocks).collect())
+        };
+        // A request begins only with a place for its answer. So no request runs out of time while an upload is slow.
+        let (answers, mut answered) = mpsc::channel(REQUESTS_MAX);
+        let fetching = async move {
+            let places = stream::iter(lacking.cursor().batches(joins_request)).then(|batch| {
+                let place = answers.reserve();
+                async move { (place.await, batch) }
+            });
+            let requests = places.map(|(place, batch)| async move { fetch(batch).await.map(|blocks| (place, blocks)) });
+            let mut requests = std::pin::pin!(requests.buffered(REQUESTS_MAX));
+            while let Some((Ok(place), blocks)) = requests.try_next().await? {
+                place.send(blocks);
+            }
+            Ok::<_, BackupError>(())
+        };
+        let packing = async move {
+            let (mut packs, mut bytes) = (PackWriter::new(&self.store, Check::Acknowledged), 0);
+            let mut missing = Sorter::new(Order::Name)?;
+            while let Some(blocks) = answered.recv().await {
+                for (entry, block) in blocks {
+                    let Some(block) = block else {
+                        missing.push(entry)?;
+                        continue;
+                    };
+                    bytes += block.bytes().len() as u64;
+                    packs.push(block).await?;
+                }
+                (self.progress)(bytes, lacking.bytes);
+            }
+            Ok((missing.finish()?, packs.finish().await?))
+        };
+        let (fetched, packed) = tokio::join!(fetching, packing);
+        fetched.and(packed)
+    }
+
+    /// Stores the manifest. A prune that breaks the lock after the second check sees the manifest.
+    async fn publish(&self, backup: &Backup, lock: &Lock<'_>) -> Result<(), BackupError> {
+        let key = manifest::key(&backup.id);
+        let checked = match lock.guard(|| self.direct.put(&key, backup.encode())).await {
+            Ok(()) => lock.check().await,
+            failed => failed,
+        };
+        if let Err(BackupError::LockLost) = checked {
+            self.store.delete(&key).await?;
+        }
+        checked
+    }
+}
+
+/// `None` if the dump was lost before its end.
+async fn read_dump(source: &mut dyn Source, inventory: &Inventory) -> Result<Option<Dump>, BackupError> {
+    let (mut spool, mut lacking, mut copies) = (Spool::new()?, Sorter::new(Order::Place)?, inventory.copies.cursor());
+    let (mut state, mut formation, mut ancestors, mut import) = (None, None, BTreeMap::new(), DryImport::new());
+    let mut ipns_keys = Vec::new();
+    for number in 0.. {
+        let bytes = match source.page(number).await.map_err(BackupError::Source)? {
+            SourcePage::Next(bytes) => bytes,
+            SourcePage::End => break,
+            SourcePage::Lost => return Ok(None),
+        };
+        let page = DumpPage::decode(&bytes).map_err(|error| BackupError::Source(error.into()))?;
+        import.put(&page).map_err(BackupError::InconsistentSource)?;
+        state = state.or(page.state());
+        formation = formation.or_else(|| formation::on_page(&page));
+        ancestors.extend(lineage::on_page(&page));
+        ipns_keys.extend(omitted_keys::on_page(&page));
+        for row in page.rows() {
+            let (name, length) = (row.multihash, row.row.length);
+            if copies.seek(&name)?.is_none() {
+                lacking.push(Entry { name, group: row.row.created.index.0, offset: 0, length })?;
+            }
+        }
+        spool.push(&bytes)?;
+    }
+    import.finish().map_err(BackupError::InconsistentSource)?;
+    let state = state.ok_or_else(|| BackupError::InconsistentSource("the dump has no state".into()))?;
+    Ok(Some(Dump { state, formation, ancestors, ipns_keys, spool, lacking: lacking.finish()? }))
+}
+
+/// The first blocks of `missed`, if an earlier state missed each with the same row. Such a block wasn't deleted: it is lost.
+fn missed_twice(earlier: &Entries, missed: &Entries) -> std::io::Result<Option<Vec<Multihash>>> {
+    let (mut earlier, mut missed, mut lost) = (earlier.cursor(), missed.cursor(), Vec::new());
+    while let Some(entry) = missed.next()? {
+        if earlier.seek(&entry.name)? != Some(entry) {
+            return Ok(None);
+        }
+        if lost.len() < LISTED_MAX {
+            lost.push(entry.name);
+        }
+    }
+    Ok(Some(lost))
+}
+
+fn joins_request(batch: &[Entry], next: &Entry) -> bool {
+    let bytes: u64 = batch.iter().chain([next]).map(|entry| u64::from(entry.length)).sum();
+    batch.len() < REQUEST_BLOCKS_MAX && bytes <= REQUEST_BYTES_MAX
+}
+
+/// States of the cluster that one call tries.
+const PASSES_MAX: usize = 10;
+
+const LISTED_MAX: usize = 10_000;
+
+const REQUESTS_MAX: usize = 6;
+
+const REQUEST_BLOCKS_MAX: usize = 256;
+
+const REQUEST_BYTES_MAX: u64 = 2 << 20;

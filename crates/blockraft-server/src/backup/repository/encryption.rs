@@ -1,0 +1,102 @@
+//! Decides whether a repository is encrypted, and checks the key before any other request.
+//!
+//! A key is accepted if it opens any of several headers, so the check depends on no single object. The only clear object
+//! is `cluster`, with a fixed text: releases without encryption take it for a cluster's marker, and don't write there.
+
+use blockraft_objects::ObjectStore;
+use blockraft_objects_age::{EncryptedObjects, EncryptionKey, SUFFIX};
+use blockraft_node_core::packs::layout::{CATALOGS, CLUSTER_MARKER, INDEXES, MANIFESTS, PACKS, read};
+use futures::TryStreamExt;
+
+use crate::backup::repository::error::BackupError;
+use crate::backup::repository::prune::is_own;
+use crate::backup::repository::opened::Repository;
+
+impl Repository {
+    /// Encrypts and decrypts all objects with `key`, or checks that no key is needed. An empty store accepts any key.
+    ///
+    /// # Errors
+    /// [`BackupError::KeyMissing`], [`BackupError::WrongKey`], [`BackupError::NotEncrypted`] or [`BackupError::Store`].
+    /// Nothing is written.
+    pub async fn with_key(self, key: Option<EncryptionKey>) -> Result<Self, BackupError> {
+        let raw = self.patience().around(self.raw.clone());
+        let is_marked = has_notice(&*raw).await?;
+        let Some(key) = key else {
+            let mut found = Found::default();
+            // Further listings are needed only if there is no manifest.
+            for directory in [MANIFESTS, INDEXES] {
+                if !is_marked && !found.has_clear && found.encrypted.is_empty() {
+                    found = Found::within(&*raw, directory).await?;
+                }
+            }
+            return if is_marked || !found.encrypted.is_empty() { Err(BackupError::KeyMissing) } else { Ok(self) };
+        };
+        let store = EncryptedObjects::new(raw.clone(), key.clone());
+        let (mut is_encrypted, mut has_clear, mut has_other_key) = (is_marked, false, false);
+        // One object that the key decrypts is proof, so no single damaged object locks the operator out.
+        for directory in [MANIFESTS, INDEXES, CATALOGS, PACKS] {
+            let found = Found::within(&*raw, directory).await?;
+            for name in &found.encrypted {
+                match store.key_matches(name).await? {
+                    Some(true) => return Ok(self.encrypting(key)),
+                    Some(false) => has_other_key = true,
+                    None => {}
+                }
+            }
+            is_encrypted |= !found.encrypted.is_empty();
+            has_clear |= found.has_clear;
+        }
+        if has_other_key {
+            Err(BackupError::WrongKey)
+        } else if !is_encrypted && (has_clear || self.is_cluster_folder().await?) {
+            Err(BackupError::NotEncrypted)
+        } else {
+            Ok(self.encrypting(key))
+        }
+    }
+
+    /// Keeps programs that don't know about encryption from adding clear backups: they don't write to a store that has
+    /// a cluster's marker.
+    pub(crate) async fn mark_if_encrypted(&self) -> Result<(), BackupError> {
+        let raw = self.patience().around(self.raw.clone());
+        if self.is_encrypted() && !has_notice(&*raw).await? {
+            raw.put(CLUSTER_MARKER, NOTICE.into()).await?;
+        }
+        Ok(())
+    }
+}
+
+/// The backup objects in one directory.
+#[derive(Default)]
+struct Found {
+    has_clear: bool,
+    /// The names of some encrypted objects, without the suffix.
+    encrypted: Vec<String>,
+}
+
+impl Found {
+    async fn within(raw: &dyn ObjectStore, directory: &str) -> Result<Self, BackupError> {
+        let (mut objects, mut found) = (raw.list(directory), Self::default());
+        while found.encrypted.len() < SAMPLES_MAX
+            && let Some(object) = objects.try_next().await?
+        {
+            if is_own(&object.key) {
+                match object.key.strip_suffix(SUFFIX) {
+                    Some(name) => found.encrypted.push(name.to_owned()),
+                    None => found.has_clear = true,
+                }
+            }
+        }
+        Ok(found)
+    }
+}
+
+async fn has_notice(raw: &dyn ObjectStore) -> Result<bool, BackupError> {
+    Ok(read(raw, CLUSTER_MARKER, 0..NOTICE.len() as u64).await?.is_some_and(|bytes| bytes == NOTICE))
+}
+
+/// Part of the format: never change it.
+const NOTICE: &str = "These blockraft backups are encrypted. This file keeps older releases from writing here.\n";
+
+/// Objects of each directory on which a key is tried.
+const SAMPLES_MAX: usize = 8;

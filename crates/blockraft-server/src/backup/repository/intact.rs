@@ -1,0 +1,193 @@
+//! Decides whether a saved state can be restored, and finds the newest checkpoint or restore point that can.
+//!
+//! A state is *intact* if its manifest and catalog can be read, the catalog passes the checks of a restore, and every block
+//! has a good copy. Restores, `verify`, `recover` and `bucket adopt` share this search. It remembers damaged chunks and
+//! missing blocks, so it skips the restore points that share them without reading their catalogs.
+//!
+//! If the newest state's manifest is deleted, the previous state counts as the newest, without a warning. A restore never
+//! falls back from one ordinary backup to another.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use blockraft_blocks::Multihash;
+use blockraft_node_core::packs::chunk;
+use blockraft_node_core::packs::layout::{CATALOGS, MANIFESTS, POINTS, list};
+use blockraft_node_core::packs::manifest::{self, Backup};
+use blockraft_types::{LogIndex, Position};
+use futures::TryStreamExt;
+
+use crate::backup::repository::entries::{Entries, Order, Sorter};
+use crate::backup::repository::error::BackupError;
+use crate::backup::repository::inventory::{Access, Inventory};
+use crate::backup::repository::omitted_keys;
+use crate::backup::repository::points::read_manifest;
+use crate::backup::repository::opened::Repository;
+use crate::backup::repository::restore::{Lack, OnLack};
+
+/// The options of [`Repository::newest_intact`].
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Search {
+    /// Ignores the states that were saved after the one with this id.
+    pub up_to: Option<String>,
+    /// Ends the search at the first state that isn't beyond this log position.
+    pub beyond: Option<Position>,
+    /// Whether to read and hash all blocks. By default, the search trusts the indexes.
+    pub reads_blocks: bool,
+    /// With [`OnLack::GoOn`], a state only needs an intact catalog.
+    pub on_lack: OnLack,
+}
+
+/// The result of [`Repository::newest_intact`].
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct Intact {
+    /// The newest state that can be restored.
+    pub state: Option<Backup>,
+    /// The ids of the later states, newest first, each with its damage.
+    pub skipped: Vec<(String, BackupError)>,
+}
+
+/// The blocks of a state that have no good copy.
+#[derive(Default)]
+pub(crate) struct Missing {
+    pub(crate) lack: Lack,
+    /// The one that was stored first, with its log index.
+    oldest: Option<(LogIndex, Multihash)>,
+    /// The names of the state's IPNS keys, which are missing too unless it is encrypted.
+    pub(crate) ipns_keys: Vec<String>,
+}
+
+/// The damage that a search has found. Thousands of points may share it, and their catalogs needn't be read.
+struct Findings {
+    /// The stored chunks, without those that turned out to be damaged.
+    chunks: BTreeMap<String, u64>,
+    /// For each epoch, a missing block. The epoch's earlier states contain it too, back to its log index.
+    blocks: BTreeMap<String, (LogIndex, Multihash)>,
+}
+
+impl Repository {
+    /// The newest checkpoint or restore point that can be restored. Ignores ordinary backups, and
+    /// [discarded](crate::backup::repository::Histories::is_discarded) states other than [`Search::up_to`]. Writes nothing.
+    ///
+    /// # Errors
+    /// The store failed, or a newer release wrote a state. Damage is a result, not an error.
+    pub async fn newest_intact(&self, search: &Search) -> Result<Intact, BackupError> {
+        self.search(search, None).await
+    }
+
+    /// As [`newest_intact`](Self::newest_intact), for a caller that may already know the good `copies`.
+    pub(crate) async fn search(&self, search: &Search, mut copies: Option<Entries>) -> Result<Intact, BackupError> {
+        // Manifests are listed first, because they are written last. Most checkpoints have one in each directory.
+        let (histories, mut manifests) = (self.histories().await?, BTreeMap::new());
+        for directory in [MANIFESTS, POINTS] {
+            let is_wanted = |id: &String| match &search.up_to {
+                Some(last) if last <= id => last == id,
+                _ => !histories.is_discarded(id),
+            };
+            let name = |name: &str| Some((manifest::parse_id(name).filter(is_wanted)?, directory));
+            manifests.extend(list(&*self.store, directory, name).await?);
+        }
+        let chunks = list(&*self.store, CATALOGS, chunk::listed_key).await?;
+        let (mut findings, mut intact) = (Findings { chunks, blocks: BTreeMap::new() }, Intact::default());
+        while let Some(((id, directory), length)) = manifests.pop_last() {
+            let checked = match read_manifest(&*self.store, directory, &id, length).await? {
+                Some(Ok(state)) if search.beyond.is_some_and(|known| state.position <= known) => break,
+                Some(Ok(state)) if state.is_checkpoint => {
+                    manifests.remove(&(id.clone(), MANIFESTS));
+                    let good = match copies.take() {
+                        Some(good) => good,
+                        None => self.good_copies(search).await?,
+                    };
+                    self.check_state(&state, copies.insert(good), search.on_lack, &mut findings).await.map(|()| state)
+                }
+                Some(Err(error)) if !manifests.contains_key(&(id.clone(), MANIFESTS)) => Err(error),
+                _ => continue,
+            };
+            match checked {
+                Ok(state) => return Ok(Intact { state: Some(state), ..intact }),
+                Err(error) if error.is_damage() => intact.skipped.push((id, error)),
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(intact)
+    }
+
+    async fn check_state(
+        &self,
+        state: &Backup,
+        copies: &Entries,
+        on_lack: OnLack,
+        findings: &mut Findings,
+    ) -> Result<(), BackupError> {
+        if let Some(key) = state.missing_chunk(&findings.chunks) {
+            return Err(BackupError::Damaged { id: state.id.clone(), key });
+        }
+        let epoch = state.id.rsplit('-').next().unwrap_or_default();
+        if let Some(&(_, first)) = findings.blocks.get(epoch).filter(|(since, _)| *since <= state.position.index) {
+            return Err(BackupError::Incomplete { blocks: 1, first });
+        }
+        let missing = self.missing_blocks(state, copies).await;
+        if let Err(BackupError::Damaged { key, .. }) = &missing {
+            findings.chunks.remove(key);
+        }
+        let Missing { lack, oldest, .. } = missing?;
+        findings.blocks.extend(oldest.map(|oldest| (epoch.to_owned(), oldest)));
+        lack.check(state, on_lack)
+    }
+
+    /// Checks the catalog as a restore does, and looks for each of its blocks among the good `copies`.
+    pub(crate) async fn missing_blocks(&self, state: &Backup, copies: &Entries) -> Result<Missing, BackupError> {
+        let (mut pages, mut copies, mut missing) = (self.checked_catalog(state), copies.cursor(), Missing::default());
+        while let Some(page) = pages.try_next().await? {
+            missing.ipns_keys.extend(omitted_keys::on_page(&page));
+            for row in page.rows() {
+                if copies.seek(&row.multihash)?.is_none() {
+                    let block = (row.row.created.index, row.multihash);
+                    missing.oldest = Some(missing.oldest.map_or(block, |oldest| oldest.min(block)));
+                    missing.lack.add(row.multihash);
+                }
+            }
+        }
+        Ok(missing)
+    }
+
+    async fn good_copies(&self, search: &Search) -> Result<Entries, BackupError> {
+        let inventory = Inventory::load(&self.store, Access::Read).await?;
+        if search.reads_blocks {
+            self.sound_copies(&inventory, &mut BTreeSet::new()).await
+        } else {
+            Ok(inventory.copies.clone())
+        }
+    }
+
+    /// Hashes all copies. Returns the sound ones by name, and adds the packs of the others to `damaged`.
+    pub(crate) async fn sound_copies(
+        &self,
+        inventory: &Arc<Inventory>,
+        damaged: &mut BTreeSet<String>,
+    ) -> Result<Entries, BackupError> {
+        let mut spans = inventory.spans(&by_place(&inventory.copies)?);
+        let (mut sound, mut done) = (Sorter::new(Order::Name)?, 0);
+        while let Some(span) = spans.try_next().await? {
+            for (entry, block) in span {
+                done += u64::from(entry.length);
+                match block {
+                    Some(_) => sound.push(entry)?,
+                    None => damaged.extend(inventory.pack_of(&entry).map(|pack| pack.id.pack_key())),
+                }
+            }
+            (self.progress)(done, inventory.copies.bytes);
+        }
+        Ok(sound.finish()?)
+    }
+}
+
+fn by_place(entries: &Entries) -> std::io::Result<Entries> {
+    let (mut cursor, mut sorter) = (entries.cursor(), Sorter::new(Order::Place)?);
+    while let Some(entry) = cursor.next()? {
+        sorter.push(entry)?;
+    }
+    sorter.finish()
+}

@@ -1,0 +1,86 @@
+//! The packs of a repository, and the places of all blocks.
+
+use std::sync::Arc;
+
+use blockraft_objects::ObjectStore;
+use blockraft_node_core::packs::index::Index;
+use blockraft_node_core::packs::layout::{INDEXES, PACKS, PackId, Unreadable, list, read};
+use blockraft_node_core::packs::pack::scan;
+use futures::{StreamExt, TryStreamExt, stream};
+
+use crate::backup::repository::entries::{Entries, Entry, Order, Sorter};
+use crate::backup::repository::error::BackupError;
+
+#[derive(Debug)]
+pub(crate) struct Inventory {
+    pub(crate) store: Arc<dyn ObjectStore>,
+    /// The packs, numbered as [`Entry::group`] says.
+    pub(crate) packs: Vec<Pack>,
+    /// The copies of blocks, by name. A block may have several copies.
+    pub(crate) copies: Entries,
+    /// Indexes without a pack.
+    pub(crate) orphans: Vec<PackId>,
+    /// The keys of damaged indexes, and of packs with another length than their index says.
+    pub(crate) damaged: Vec<String>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Pack {
+    pub(crate) id: PackId,
+    pub(crate) bytes: u64,
+    pub(crate) index_bytes: u64,
+}
+
+/// Whether a rebuilt index is stored.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Access {
+    Read,
+    Write,
+}
+
+impl Inventory {
+    pub(crate) async fn load(store: &Arc<dyn ObjectStore>, access: Access) -> Result<Arc<Self>, BackupError> {
+        let packs = list(&**store, PACKS, |name| PackId::parse(name.strip_suffix(".car")?)).await?;
+        let mut indexes = list(&**store, INDEXES, PackId::parse).await?;
+        let pack = |(id, bytes)| Pack { id, bytes, index_bytes: indexes.remove(&id).unwrap_or(0) };
+        let packs: Vec<Pack> = packs.into_iter().map(pack).collect();
+        let stored = |(group, pack): (u64, Pack)| async move {
+            let bytes = read(&**store, &pack.id.index_key(), 0..pack.index_bytes).await?;
+            Ok::<_, BackupError>((group, pack, bytes.unwrap_or_default()))
+        };
+        let mut stored = stream::iter((0..).zip(packs.clone())).map(stored).buffered(READS_MAX);
+        let (mut copies, mut damaged) = (Sorter::new(Order::Name)?, Vec::new());
+        while let Some((group, pack, bytes)) = stored.try_next().await? {
+            let index = match Index::decode(&bytes) {
+                Ok(index) => index,
+                Err(Unreadable::Newer) => return Err(BackupError::Newer { key: pack.id.index_key() }),
+                Err(Unreadable::Damaged) => {
+                    // A run that was killed leaves packs without an index.
+                    damaged.extend((!bytes.is_empty()).then(|| pack.id.index_key()));
+                    rebuild(&**store, pack, access).await?
+                }
+            };
+            damaged.extend((index.pack_bytes != pack.bytes).then(|| pack.id.pack_key()));
+            let entries = index.blocks.into_iter().map(|(name, offset, length)| Entry { name, group, offset, length });
+            entries.filter(|entry| entry.end() <= pack.bytes).try_for_each(|entry| copies.push(entry))?;
+        }
+        let (store, orphans) = (Arc::clone(store), indexes.into_keys().collect());
+        Ok(Arc::new(Self { store, packs, copies: copies.finish()?, orphans, damaged }))
+    }
+
+    pub(crate) fn pack_of(&self, entry: &Entry) -> Option<Pack> {
+        self.packs.get(usize::try_from(entry.group).ok()?).copied()
+    }
+}
+
+async fn rebuild(store: &dyn ObjectStore, pack: Pack, access: Access) -> Result<Index, BackupError> {
+    let Some(bytes) = read(store, &pack.id.pack_key(), 0..pack.bytes).await? else { return Ok(Index::default()) };
+    let index = scan(&bytes);
+    if access == Access::Write {
+        store.put(&pack.id.index_key(), index.encode()).await?;
+    }
+    Ok(index)
+}
+
+/// Indexes that are read at a time.
+const READS_MAX: usize = 16;

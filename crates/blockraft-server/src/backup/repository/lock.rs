@@ -1,0 +1,210 @@
+//! Keeps pruning apart from other writers, without conditional writes.
+//!
+//! A run stores a lock and then lists all locks, so of two runs at least one sees the other. A run removes
+//! expired locks. No key is written again once it counts, so the owner of a removed lock finds out at the next check.
+//!
+//! Some S3 servers lack conditional writes. A backup whose lock was broken deletes its manifest, and a prune checks its
+//! lock before each delete. If a live process is wrongly presumed dead, two races remain, each one request long: a delete
+//! that is already in flight, and a backup that is killed right after writing its manifest. `verify --quick` detects the
+//! damage from both. The lifetime of a lock that is dated in the future starts when it first blocks a command.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use blockraft_objects::{ErrorKind, ObjectError, ObjectStore};
+use blockraft_node_core::packs::layout::{list, read};
+use bytes::Bytes;
+use tokio::sync::Mutex;
+use tokio::time::{Instant, MissedTickBehavior, interval_at};
+
+use crate::backup::repository::clock::now;
+use crate::backup::repository::error::BackupError;
+use crate::backup::repository::patience::Patience;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    /// Several backups may run at a time.
+    Create,
+    Prune,
+}
+
+/// A stored object `locks/PURPOSE-TIME-RANDOM`.
+pub(crate) struct Lock<'a> {
+    store: Arc<dyn ObjectStore>,
+    /// The store without patience.
+    direct: &'a dyn ObjectStore,
+    patience: &'a Patience,
+    begun: Instant,
+    purpose: Purpose,
+    key: Mutex<String>,
+}
+
+impl<'a> Lock<'a> {
+    pub(crate) async fn store(
+        direct: &'a Arc<dyn ObjectStore>,
+        patience: &'a Patience,
+        purpose: Purpose,
+    ) -> Result<Self, BackupError> {
+        let (store, begun) = (patience.around(Arc::clone(direct)), Instant::now());
+        let key = Mutex::new(put(&*store, purpose).await?);
+        Ok(Self { store, direct: &**direct, patience, begun, purpose, key })
+    }
+
+    /// Runs `work` unless a conflicting lock exists, and unlocks. Locks count as dead from
+    /// `lifetime` after their last renewal.
+    pub(crate) async fn around<T>(
+        &self,
+        lifetime: Duration,
+        work: impl Future<Output = Result<T, BackupError>>,
+    ) -> Result<T, BackupError> {
+        let guarded = async {
+            // The second listing finds the new key of a lock renewed during the first listing.
+            self.clear_others(lifetime).await?;
+            self.clear_others(Duration::MAX).await?;
+            // A renewal that is cut short would leave a lock behind.
+            let work = async { (work.await, self.key.lock().await).0 };
+            tokio::select! {
+                done = work => done,
+                error = self.keep_fresh() => Err(error),
+            }
+        };
+        let done = guarded.await;
+        // A run that an outage has ended doesn't wait a second time.
+        let store = if done.is_ok() { &*self.store } else { self.direct };
+        let _expires_otherwise = store.delete(&self.key.lock().await).await;
+        done
+    }
+
+    /// Succeeds if no conflicting run has begun since the lock was stored.
+    pub(crate) async fn check(&self) -> Result<(), BackupError> {
+        require(&*self.store, &self.key.lock().await).await
+    }
+
+    /// Checks the lock before each attempt at `request`, since a lock may expire during an outage.
+    pub(crate) async fn guard<F: Future<Output = Result<(), ObjectError>>>(
+        &self,
+        request: impl Fn() -> F,
+    ) -> Result<(), BackupError> {
+        let mut since = None;
+        loop {
+            self.check().await?;
+            let Err(error) = request().await else { return Ok(()) };
+            self.patience.wait(error, &mut since).await?;
+        }
+    }
+
+    async fn clear_others(&self, lifetime: Duration) -> Result<(), BackupError> {
+        let own = self.key.lock().await;
+        let (notes, locks) = notes_and_locks(&*self.store).await?;
+        let conflicts = |lock: &Name| lock.key != *own && (lock.word == "prune" || self.purpose == Purpose::Prune);
+        for note in &notes {
+            if locks.iter().all(|lock| lock.digits != note.digits) {
+                let _harmless_otherwise = self.direct.delete(&note.key).await;
+            }
+        }
+        for lock in locks {
+            if !conflicts(&lock) {
+                continue;
+            }
+            let now = now();
+            if lock.aging_since(&notes, now).is_none() && !lifetime.is_zero() {
+                self.store.put(&format!("{LOCKS}/{SEEN}-{now}-{}", lock.digits), "\n".into()).await?;
+            }
+            lock.require_expired(&notes, now, lifetime)?;
+            self.remove(&lock.key).await?;
+        }
+        Ok(())
+    }
+
+    async fn keep_fresh(&self) -> BackupError {
+        // A key whose put has waited for an outage is old at once.
+        let mut renewals = interval_at(self.begun + RENEWED_EVERY, RENEWED_EVERY);
+        renewals.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            renewals.tick().await;
+            if let Err(error) = self.renew().await {
+                return error;
+            }
+        }
+    }
+
+    async fn renew(&self) -> Result<(), BackupError> {
+        let mut key = self.key.lock().await;
+        let old = std::mem::replace(&mut *key, put(&*self.store, self.purpose).await?);
+        require(&*self.store, &old).await?;
+        match self.remove(&old).await {
+            // A backup's old locks hinder no other backup, and the next prune removes them.
+            Err(error) if error.kind() == ErrorKind::Refused && self.purpose == Purpose::Create => Ok(()),
+            removed => Ok(removed?),
+        }
+    }
+
+    async fn remove(&self, key: &str) -> Result<(), ObjectError> {
+        self.store.delete(key).await.map_err(|error| match error.kind() {
+            kind @ ErrorKind::Refused => ObjectError::new(kind, format!("{error}; allow deletes below {LOCKS}/")),
+            _ => error,
+        })
+    }
+}
+
+/// Fails if a lock would stop a prune. Writes nothing.
+pub(crate) async fn require_unlocked(store: &dyn ObjectStore, lifetime: Duration) -> Result<(), BackupError> {
+    let (notes, locks) = notes_and_locks(store).await?;
+    locks.iter().try_for_each(|lock| lock.require_expired(&notes, now(), lifetime))
+}
+
+async fn notes_and_locks(store: &dyn ObjectStore) -> Result<(Vec<Name>, Vec<Name>), BackupError> {
+    Ok(list(store, LOCKS, Name::parse).await?.into_keys().partition(|name| name.word == SEEN))
+}
+
+/// The key of a lock, or of the note on when the lock with these digits was first seen.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Name {
+    key: String,
+    word: String,
+    time: u64,
+    digits: String,
+}
+
+impl Name {
+    fn parse(name: &str) -> Option<Self> {
+        let [word @ ("create" | "prune" | SEEN), time, digits] = name.split('-').collect::<Vec<_>>()[..] else {
+            return None;
+        };
+        let (key, time) = (format!("{LOCKS}/{name}"), time.parse().ok()?);
+        let is_own = digits.len() == 16 && digits.bytes().all(|byte| byte.is_ascii_hexdigit());
+        is_own.then(|| Self { key, word: word.to_owned(), time, digits: digits.to_owned() })
+    }
+
+    /// A lock from a clock that is ahead ages from its first sight. A living run would soon use another key.
+    fn aging_since(&self, notes: &[Self], now: u64) -> Option<u64> {
+        if self.time <= now + RENEWED_EVERY.as_secs() {
+            return Some(self.time);
+        }
+        notes.iter().find(|note| note.digits == self.digits && note.time <= now).map(|note| note.time)
+    }
+
+    fn require_expired(&self, notes: &[Self], now: u64, lifetime: Duration) -> Result<(), BackupError> {
+        let seconds = self.aging_since(notes, now).map_or(0, |time| now.saturating_sub(time));
+        if seconds < lifetime.as_secs() { Err(BackupError::Locked { key: self.key.clone(), seconds }) } else { Ok(()) }
+    }
+}
+
+async fn put(store: &dyn ObjectStore, purpose: Purpose) -> Result<String, BackupError> {
+    let purpose = if purpose == Purpose::Prune { "prune" } else { "create" };
+    let key = format!("{LOCKS}/{purpose}-{}-{:016x}", now(), rand::random::<u64>());
+    store.put(&key, Bytes::from_static(b"\n")).await?;
+    Ok(key)
+}
+
+async fn require(store: &dyn ObjectStore, key: &str) -> Result<(), BackupError> {
+    read(store, key, 0..1).await?.map(drop).ok_or(BackupError::LockLost)
+}
+
+const LOCKS: &str = "locks";
+
+const SEEN: &str = "seen";
+
+const RENEWED_EVERY: Duration = Duration::from_secs(60);
+
+pub(crate) const LIFETIME: Duration = Duration::from_secs(10 * 60);

@@ -1,0 +1,125 @@
+//! Reads blocks by name. A walk of a graph asks for neighbours at different times, so they come from cached pages.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::fmt;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use async_trait::async_trait;
+use blockraft_blocks::{Block, Multihash, PutOutcome};
+use blockraft_files::{AccessError, BlockAccess};
+use blockraft_objects::ObjectError;
+use blockraft_node_core::packs::layout::{PackId, read};
+use bytes::Bytes;
+use futures::future::{BoxFuture, Shared};
+use futures::{FutureExt, StreamExt, TryStreamExt, stream};
+
+use crate::backup::repository::entries::Entry;
+use crate::backup::repository::error::BackupError;
+use crate::backup::repository::inventory::{Inventory, Pack};
+use crate::backup::repository::pack_reader::{Span, joins_span};
+
+pub(crate) struct NamedBlocks {
+    inventory: Arc<Inventory>,
+    /// The page that was used last comes first.
+    pages: Mutex<VecDeque<((PackId, u64), Page)>>,
+}
+
+/// Any reader drives the request, since a caller may leave one read unpolled while it awaits another.
+type Page = Shared<BoxFuture<'static, Result<Bytes, ObjectError>>>;
+
+impl NamedBlocks {
+    pub(crate) fn new(inventory: Arc<Inventory>) -> Self {
+        Self { inventory, pages: Mutex::default() }
+    }
+
+    async fn get(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, BackupError> {
+        let mut wanted = Vec::new();
+        for name in names {
+            wanted.extend(self.inventory.copies.find(name)?.first().copied());
+        }
+        wanted.sort_unstable_by_key(|entry| (entry.group, entry.offset));
+        let mut spans: Vec<Vec<Entry>> = Vec::new();
+        for entry in wanted {
+            match spans.last_mut() {
+                Some(span) if joins_span(span, &entry) => span.push(entry),
+                _ => spans.push(vec![entry]),
+            }
+        }
+        let mut spans = stream::iter(spans).map(|span| self.span(span)).buffer_unordered(READS_MAX);
+        let mut found = BTreeMap::new();
+        while let Some(span) = spans.try_next().await? {
+            for (Entry { name, .. }, block) in span {
+                let block = block.ok_or(BackupError::Incomplete { blocks: 1, first: name })?;
+                // The caller may keep a block for long, which mustn't keep the whole span in memory.
+                found.insert(name, block.with_copy(block.bytes().to_vec().into()).unwrap_or(block));
+            }
+        }
+        Ok(names.iter().map(|name| found.get(name).cloned()).collect())
+    }
+
+    /// A long span that is mostly wanted has a request of its own.
+    async fn span(&self, entries: Vec<Entry>) -> Result<Span, BackupError> {
+        let wanted: u64 = entries.iter().map(|entry| u64::from(entry.length)).sum();
+        let extent =
+            entries.first().zip(entries.last()).map_or(0, |(first, last)| last.end() - u64::from(first.offset));
+        let span = if PAGE_BYTES.max(extent / 2) <= wanted {
+            self.inventory.span(&entries).await?
+        } else {
+            stream::iter(entries).map(|entry| self.block(entry)).buffer_unordered(READS_MAX).try_collect().await?
+        };
+        self.inventory.mend(span).await
+    }
+
+    async fn block(&self, entry: Entry) -> Result<(Entry, Option<Block>), BackupError> {
+        let Some(pack) = self.inventory.pack_of(&entry) else { return Ok((entry, None)) };
+        let (mut bytes, offset) = (Vec::new(), u64::from(entry.offset));
+        for start in (offset - offset % PAGE_BYTES..entry.end()).step_by(PAGE_BYTES as usize) {
+            let part = offset.saturating_sub(start) as usize..PAGE_BYTES.min(entry.end() - start) as usize;
+            bytes.extend_from_slice(self.page(pack, start).await?.get(part).unwrap_or_default());
+        }
+        Ok((entry, Block::verify(entry.name, bytes).ok()))
+    }
+
+    /// Empty if the pack is gone.
+    fn page(&self, pack: Pack, start: u64) -> Page {
+        let (mut pages, place) = (self.pages.lock().unwrap_or_else(PoisonError::into_inner), (pack.id, start));
+        let page = match pages.iter().position(|known| known.0 == place).and_then(|at| pages.remove(at)) {
+            Some((_, page)) if page.peek().is_none_or(Result::is_ok) => page,
+            _ => {
+                let (store, range) = (Arc::clone(&self.inventory.store), start..pack.bytes.min(start + PAGE_BYTES));
+                async move { read(&*store, &pack.id.pack_key(), range).await.map(Option::unwrap_or_default) }
+                    .boxed()
+                    .shared()
+            }
+        };
+        pages.push_front((place, page.clone()));
+        pages.truncate(PAGES_MAX);
+        page
+    }
+}
+
+#[async_trait]
+impl BlockAccess for NamedBlocks {
+    async fn put_blocks(&self, _: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
+        Err(AccessError::new("putting blocks into a backup", std::io::Error::from(std::io::ErrorKind::Unsupported)))
+    }
+
+    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
+        self.get(names).await.map_err(|error| AccessError::new("reading the backup", error))
+    }
+
+    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError> {
+        let has = |name| self.inventory.copies.find(name).map(|copies| !copies.is_empty());
+        names.iter().map(has).collect::<Result<_, _>>().map_err(|error| AccessError::new("reading the backup", error))
+    }
+}
+
+impl fmt::Debug for NamedBlocks {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.inventory.fmt(f)
+    }
+}
+
+const PAGE_BYTES: u64 = if cfg!(test) { 1 << 10 } else { 256 << 10 };
+const PAGES_MAX: usize = 256;
+const READS_MAX: usize = 8;

@@ -1,0 +1,251 @@
+//! The backups in one object store.
+
+use std::cmp::Ordering;
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use blockraft_catalog::dump::DumpPage;
+use blockraft_objects::ObjectStore;
+use blockraft_objects_age::{EncryptedObjects, EncryptionKey};
+use blockraft_node_core::packs::layout::{MANIFESTS, Unreadable, list, read};
+use blockraft_node_core::packs::manifest::{self, Backup};
+use futures::stream::BoxStream;
+use futures::{StreamExt, TryStreamExt, stream};
+
+use crate::backup::repository::dry_import::DryImport;
+use crate::backup::repository::error::BackupError;
+use crate::backup::repository::histories::Histories;
+use crate::backup::repository::patience::Patience;
+use crate::backup::repository::{catalog_chunks, formation, lock, points};
+
+/// The backups in an object store. Calls need a tokio runtime with time enabled.
+pub struct Repository {
+    pub(crate) store: Arc<dyn ObjectStore>,
+    /// The store without patience.
+    pub(crate) direct: Arc<dyn ObjectStore>,
+    /// The store without timeouts, retries and encryption.
+    pub(crate) raw: Arc<dyn ObjectStore>,
+    key: Option<EncryptionKey>,
+    patience: Patience,
+    pub(crate) progress: Box<dyn Fn(u64, u64) + Send + Sync>,
+    pub(crate) lock_lifetime: Duration,
+}
+
+/// All backups of a repository.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct Listing {
+    /// The backups, oldest first.
+    pub backups: Vec<Backup>,
+    /// The ids of the backups whose manifest can't be read, with the reason.
+    pub unreadable: Vec<(String, BackupError)>,
+}
+
+impl Repository {
+    /// The repository in `store`, which may be empty. Call [`with_key`](Self::with_key) if it may be encrypted.
+    #[must_use]
+    pub fn new(store: Arc<dyn ObjectStore>) -> Self {
+        let (direct, raw, patience) = (Arc::clone(&store), Arc::clone(&store), Patience::default());
+        Self { store, direct, raw, key: None, patience, progress: Box::new(|_, _| ()), lock_lifetime: lock::LIFETIME }
+    }
+
+    /// Reports the bytes done and the bytes in all, while blocks are copied or read.
+    #[must_use]
+    pub fn on_progress(self, report: impl Fn(u64, u64) + Send + Sync + 'static) -> Self {
+        Self { progress: Box::new(report), ..self }
+    }
+
+    /// Waits for the end of outages of the store, instead of failing.
+    #[must_use]
+    pub fn with_patience(self, patience: Patience) -> Self {
+        Self { patience, ..self }.layered()
+    }
+
+    pub(crate) fn encrypting(self, key: EncryptionKey) -> Self {
+        Self { key: Some(key), ..self }.layered()
+    }
+
+    /// Encryption is the outer layer, so that a waiting put holds only its ciphertext.
+    fn layered(self) -> Self {
+        let encrypted = |store: Arc<dyn ObjectStore>| -> Arc<dyn ObjectStore> {
+            match &self.key {
+                Some(key) => Arc::new(EncryptedObjects::new(store, key.clone())),
+                None => store,
+            }
+        };
+        let (store, direct) =
+            (encrypted(self.patience.around(Arc::clone(&self.raw))), encrypted(Arc::clone(&self.raw)));
+        Self { store, direct, ..self }
+    }
+
+    /// Whether everything that a backup stores is encrypted.
+    #[must_use]
+    pub const fn is_encrypted(&self) -> bool {
+        self.key.is_some()
+    }
+
+    /// The patience of this repository, for other stores of the same job.
+    #[must_use]
+    pub const fn patience(&self) -> &Patience {
+        &self.patience
+    }
+
+    /// Takes the locks of other runs for dead at once, and not ten minutes after their last renewal.
+    #[must_use]
+    pub fn breaking_locks(self) -> Self {
+        Self { lock_lifetime: Duration::ZERO, ..self }
+    }
+
+    /// Reads all manifests, except for those of [restore points](Self::points).
+    ///
+    /// # Errors
+    /// [`BackupError::Store`].
+    pub async fn list(&self) -> Result<Listing, BackupError> {
+        let stored = |(id, length): (String, u64)| async move {
+            read(&*self.store, &manifest::key(&id), 0..length).await.map(|bytes| (id, bytes.unwrap_or_default()))
+        };
+        let ids = list(&*self.store, MANIFESTS, manifest::parse_id).await?;
+        let (mut stored, mut listing) = (stream::iter(ids).map(stored).buffered(READS_MAX), Listing::default());
+        while let Some((id, bytes)) = stored.try_next().await? {
+            match Backup::decode(&id, &bytes) {
+                Ok(backup) => listing.backups.push(backup),
+                Err(Unreadable::Newer) => {
+                    listing.unreadable.push((id.clone(), BackupError::Newer { key: manifest::key(&id) }));
+                }
+                Err(Unreadable::Damaged) => {
+                    listing.unreadable.push((id.clone(), BackupError::Damaged { key: manifest::key(&id), id }));
+                }
+            }
+        }
+        if !listing.unreadable.is_empty() {
+            // A prune or a cluster may have removed a manifest after the listing.
+            let ids = list(&*self.store, MANIFESTS, manifest::parse_id).await?;
+            listing.unreadable.retain(|(id, _)| ids.contains_key(id));
+        }
+        listing.backups.sort_by_key(|backup| (backup.time, backup.position));
+        Ok(listing)
+    }
+
+    /// The ids of the restore points in the folder of a cluster, oldest first.
+    ///
+    /// # Errors
+    /// [`BackupError::Store`].
+    pub async fn points(&self) -> Result<Vec<String>, BackupError> {
+        points::ids(&*self.store).await
+    }
+
+    /// Tells which states a forced recovery or a takeover has left behind. [`list`](Self::list) and
+    /// [`points`](Self::points) include those states.
+    ///
+    /// # Errors
+    /// [`BackupError::Store`].
+    pub async fn histories(&self) -> Result<Histories, BackupError> {
+        Histories::read(&*self.store).await
+    }
+
+    /// The backups that `is_wanted`.
+    async fn list_wanted(&self, is_wanted: impl Fn(&str) -> bool) -> Result<Listing, BackupError> {
+        let mut listing = self.list().await?;
+        listing.backups.retain(|backup| is_wanted(&backup.id));
+        listing.unreadable.retain(|(id, _)| is_wanted(id));
+        Ok(listing)
+    }
+
+    /// The backup or restore point `id`. Without an id: the backups that aren't discarded, and behind them the newest such
+    /// point, unless it is among the backups.
+    pub(crate) async fn list_with_point(&self, id: Option<&str>) -> Result<Listing, BackupError> {
+        let histories = if id.is_some() { Histories::default() } else { self.histories().await? };
+        let is_wanted = |other: &str| id.map_or_else(|| !histories.is_discarded(other), |id| id == other);
+        let mut listing = self.list_wanted(is_wanted).await?;
+        let ids = || listing.backups.iter().map(|it| &it.id).chain(listing.unreadable.iter().map(|(id, _)| id));
+        let newest = ids().max().cloned();
+        let point = points::find(&*self.store, is_wanted).await?;
+        match point.filter(|(id, _)| newest.as_ref() < Some(id)) {
+            Some((_, Ok(backup))) => listing.backups.push(backup),
+            Some((id, Err(error))) => listing.unreadable.push((id, error)),
+            None => {}
+        }
+        Ok(listing)
+    }
+
+    /// The last backup or restore point up to `time`, in seconds since 1970. Skips
+    /// [discarded](Histories::is_discarded) states.
+    ///
+    /// # Errors
+    /// There is none, or its manifest can't be read, or the backups up to that time are of several clusters.
+    pub async fn find_at(&self, time: u64) -> Result<Backup, BackupError> {
+        let histories = self.histories().await?;
+        let Listing { mut backups, unreadable } = self.list_wanted(|id| !histories.is_discarded(id)).await?;
+        let mut ids = self.points().await?;
+        ids.retain(|id| !histories.is_discarded(id));
+        ids.extend(backups.iter().map(|it| it.id.clone()).chain(unreadable.into_iter().map(|(id, _)| id)));
+        backups.retain(|backup| backup.time <= time);
+        // The checkpoints of one folder follow each other.
+        if backups.windows(2).any(|pair| !pair[1].is_checkpoint && !formation::continues(&pair[0], &pair[1])) {
+            return Err(BackupError::Ambiguous);
+        }
+        let end = manifest::id(time.min(TIME_MAX), u32::MAX);
+        match ids.iter().filter(|id| **id <= end).max() {
+            Some(id) => self.find(Some(id)).await,
+            None => Err(ids.iter().min().map_or(BackupError::Empty, |id| BackupError::TooEarly { oldest: id.clone() })),
+        }
+    }
+
+    /// The backup or restore point `id`, or the newest that isn't [discarded](Histories::is_discarded).
+    ///
+    /// # Errors
+    /// There is no such backup. Without an id: a manifest can't be read, or the newest backup can't be told.
+    pub async fn find(&self, id: Option<&str>) -> Result<Backup, BackupError> {
+        let Listing { mut backups, unreadable } = self.list_with_point(id).await?;
+        if let Some((_, error)) = unreadable.into_iter().next() {
+            return Err(error);
+        }
+        // The checkpoints after a takeover have later times than those of the original, whatever the clocks say.
+        if let Some(newest) = backups.last().filter(|newest| newest.is_checkpoint).cloned() {
+            backups.retain(|backup| !backup.is_checkpoint || backup.cluster == newest.cluster);
+        }
+        if backups.iter().zip(backups.iter().skip(1)).any(|(one, next)| !formation::continues(one, next)) {
+            return Err(BackupError::Ambiguous);
+        }
+        let none = || id.map_or(BackupError::Empty, |id| BackupError::Unknown { id: id.to_owned() });
+        let [by_time, by_position] = ORDERS.map(|order| backups.iter().max_by(|one, other| order(one, other)));
+        if by_time == by_position { by_time.cloned().ok_or_else(none) } else { Err(BackupError::Ambiguous) }
+    }
+
+    /// The catalog of a backup, page by page.
+    pub fn catalog<'a>(&'a self, backup: &'a Backup) -> BoxStream<'a, Result<DumpPage, BackupError>> {
+        catalog_chunks::pages(&*self.store, backup)
+    }
+
+    /// As [`catalog`](Self::catalog), but ends with an error if a restore would reject the pages.
+    pub(crate) fn checked_catalog<'a>(&'a self, backup: &'a Backup) -> BoxStream<'a, Result<DumpPage, BackupError>> {
+        let rejected = move |source| BackupError::Inconsistent { id: backup.id.clone(), source };
+        let start = (self.catalog(backup), DryImport::new());
+        let checked = stream::try_unfold(start, move |(mut pages, mut import)| async move {
+            match pages.try_next().await? {
+                Some(page) => import.put(&page).map(|()| Some((page, (pages, import)))).map_err(rejected),
+                None => import.finish().map(|()| None).map_err(rejected),
+            }
+        });
+        checked.boxed()
+    }
+}
+
+impl fmt::Debug for Repository {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Repository").field("store", &self.store).finish_non_exhaustive()
+    }
+}
+
+/// The two orders of a cluster's backups. They differ after a wrong clock, or after a start from an old data directory.
+pub(crate) const ORDERS: [fn(&Backup, &Backup) -> Ordering; 2] = [
+    |one, other| (one.time, one.position).cmp(&(other.time, other.position)),
+    |one, other| (one.position, one.time).cmp(&(other.position, other.time)),
+];
+
+/// The end of the year 9999, the last that an id can name.
+const TIME_MAX: u64 = 253_402_300_799;
+
+/// Manifests that are read at a time.
+const READS_MAX: usize = 16;

@@ -1,0 +1,72 @@
+//! Reads and hashes blocks from packs. Neighbours in a pack share a request, whose range is called a span.
+
+use std::sync::Arc;
+
+use blockraft_blocks::Block;
+use blockraft_node_core::packs::layout::read;
+use futures::stream::BoxStream;
+use futures::{StreamExt, stream};
+
+use crate::backup::repository::entries::{Entries, Entry};
+use crate::backup::repository::error::BackupError;
+use crate::backup::repository::inventory::Inventory;
+
+/// The entries of a span with their blocks; `None` for a damaged or missing copy.
+pub(crate) type Span = Vec<(Entry, Option<Block>)>;
+
+impl Inventory {
+    /// Reads the copies of a list by place, some spans ahead.
+    pub(crate) fn spans(self: &Arc<Self>, wanted: &Entries) -> BoxStream<'static, Result<Span, BackupError>> {
+        let inventory = Arc::clone(self);
+        let read = move |entries: std::io::Result<Vec<Entry>>| {
+            let inventory = Arc::clone(&inventory);
+            async move { tokio::spawn(async move { inventory.span(&entries?).await }).await? }
+        };
+        stream::iter(wanted.cursor().batches(joins_span)).map(read).buffered(SPANS_AHEAD).boxed()
+    }
+
+    pub(crate) async fn span(&self, entries: &[Entry]) -> Result<Span, BackupError> {
+        let (Some(first), Some(end)) = (entries.first(), entries.iter().map(Entry::end).max()) else {
+            return Ok(Vec::new());
+        };
+        let key = self.pack_of(first).map(|pack| pack.id.pack_key()).unwrap_or_default();
+        let bytes = read(&*self.store, &key, first.offset.into()..end).await?.unwrap_or_default();
+        let body = |entry: &Entry| {
+            let start = entry.offset.saturating_sub(first.offset) as usize;
+            (entry.name, bytes.slice_ref(bytes.get(start..start + entry.length as usize).unwrap_or_default()))
+        };
+        let blocks = Block::verify_many(entries.iter().map(body).collect());
+        Ok(entries.iter().copied().zip(blocks.into_iter().map(Result::ok)).collect())
+    }
+
+    /// Replaces the bad copies of a span by copies from other packs, where any are good.
+    pub(crate) async fn mend(&self, mut span: Span) -> Result<Span, BackupError> {
+        for (bad, block) in &mut span {
+            let mut others = if block.is_none() { self.copies.find(&bad.name)? } else { Vec::new() };
+            others.retain(|other| other != bad);
+            while let Some(other) = others.pop().filter(|_| block.is_none()) {
+                *block = self.span(&[other]).await?.pop().and_then(|(_, block)| block);
+            }
+        }
+        Ok(span)
+    }
+}
+
+/// Whether `next` is read together with the entries before.
+pub(crate) fn joins_span(span: &[Entry], next: &Entry) -> bool {
+    span.first().zip(span.last()).is_some_and(|(first, last)| {
+        next.group == first.group
+            && u64::from(next.offset) <= last.end() + GAP_BYTES_MAX
+            && next.end() <= u64::from(first.offset) + SPAN_BYTES_MAX
+            && span.len() < SPAN_BLOCKS_MAX
+    })
+}
+
+const SPAN_BYTES_MAX: u64 = 8 << 20;
+
+const SPAN_BLOCKS_MAX: usize = 8_192;
+
+/// Reading so many unwanted bytes is cheaper than another request.
+const GAP_BYTES_MAX: u64 = 256 << 10;
+
+const SPANS_AHEAD: usize = 4;

@@ -1,0 +1,82 @@
+//! Fills packs, and uploads each while the next one fills.
+
+use std::sync::Arc;
+
+use blockraft_blocks::Block;
+use blockraft_objects::ObjectStore;
+use blockraft_node_core::packs::layout::{PackId, read};
+use blockraft_node_core::packs::pack::OpenPack;
+use tokio::task::JoinSet;
+
+use crate::backup::repository::error::BackupError;
+
+pub(crate) struct PackWriter {
+    store: Arc<dyn ObjectStore>,
+    check: Check,
+    open: Option<OpenPack>,
+    uploads: JoinSet<Result<(), BackupError>>,
+    /// The bytes of all closed packs and their indexes.
+    bytes: u64,
+}
+
+/// When a pack counts as stored.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Check {
+    Acknowledged,
+    /// For blocks whose other copy is about to be removed.
+    ReadBack,
+}
+
+impl PackWriter {
+    pub(crate) fn new(store: &Arc<dyn ObjectStore>, check: Check) -> Self {
+        Self { store: Arc::clone(store), check, open: None, uploads: JoinSet::new(), bytes: 0 }
+    }
+
+    pub(crate) async fn push(&mut self, block: Block) -> Result<(), BackupError> {
+        match &mut self.open {
+            Some(pack) if pack.has_room_for(&block) => pack.push(block),
+            _ => {
+                self.upload(UPLOADS_MAX).await?;
+                self.open = Some(OpenPack::new(block, PACK_BYTES_MAX));
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits until all blocks are stored, and returns the number of bytes written.
+    pub(crate) async fn finish(mut self) -> Result<u64, BackupError> {
+        self.upload(0).await?;
+        Ok(self.bytes)
+    }
+
+    /// Begins the upload of the open pack, and waits until at most `left` uploads are under way.
+    async fn upload(&mut self, left: usize) -> Result<(), BackupError> {
+        if let Some((pack, index)) = self.open.take().map(OpenPack::close) {
+            let (store, check, index) = (Arc::clone(&self.store), self.check, index.encode());
+            self.bytes += (pack.len() + index.len()) as u64;
+            let id = PackId(rand::random());
+            self.uploads.spawn(async move {
+                let key = id.pack_key();
+                // An unshared pack is encrypted in place.
+                let expected = (check == Check::ReadBack).then(|| pack.clone());
+                store.put(&key, pack).await?;
+                if let Some(pack) = expected
+                    && read(&*store, &key, 0..pack.len() as u64).await? != Some(pack)
+                {
+                    return Err(BackupError::NotStored { key });
+                }
+                Ok(store.put(&id.index_key(), index).await?)
+            });
+        }
+        while left < self.uploads.len() {
+            self.uploads.join_next().await.transpose()?.transpose()?;
+        }
+        Ok(())
+    }
+}
+
+/// Tests fill many packs with few blocks.
+const PACK_BYTES_MAX: usize = if cfg!(test) { 2 << 10 } else { 32 << 20 };
+
+/// Uploads while another pack fills.
+const UPLOADS_MAX: usize = 1;

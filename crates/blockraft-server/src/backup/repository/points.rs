@@ -1,0 +1,37 @@
+//! The restore points in the folder of a cluster. There are many, so only single manifests are read.
+
+use blockraft_objects::ObjectStore;
+use blockraft_node_core::packs::layout::{POINTS, Unreadable, list, read};
+use blockraft_node_core::packs::manifest::{self, Backup};
+
+use crate::backup::repository::error::BackupError;
+
+/// The ids of all points, oldest first.
+pub(crate) async fn ids(store: &dyn ObjectStore) -> Result<Vec<String>, BackupError> {
+    Ok(list(store, POINTS, manifest::parse_id).await?.into_keys().collect())
+}
+
+/// The id and the manifest of the newest point that `is_wanted`.
+pub(crate) async fn find(
+    store: &dyn ObjectStore,
+    is_wanted: impl Fn(&str) -> bool,
+) -> Result<Option<(String, Result<Backup, BackupError>)>, BackupError> {
+    let wanted = |name: &str| manifest::parse_id(name).filter(|name| is_wanted(name));
+    let Some((id, length)) = list(store, POINTS, wanted).await?.pop_last() else { return Ok(None) };
+    Ok(read_manifest(store, POINTS, &id, length).await?.map(|backup| (id, backup)))
+}
+
+/// Reads a listed manifest. `None` if the cluster has removed it since the listing.
+pub(crate) async fn read_manifest(
+    store: &dyn ObjectStore,
+    directory: &str,
+    id: &str,
+    length: u64,
+) -> Result<Option<Result<Backup, BackupError>>, BackupError> {
+    let key = format!("{directory}/{id}");
+    let Some(bytes) = read(store, &key, 0..length).await? else { return Ok(None) };
+    Ok(Some(Backup::decode(id, &bytes).map_err(|error| match error {
+        Unreadable::Newer => BackupError::Newer { key },
+        Unreadable::Damaged => BackupError::Damaged { id: id.to_owned(), key },
+    })))
+}

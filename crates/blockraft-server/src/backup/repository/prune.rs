@@ -1,0 +1,243 @@
+//! Removes backups and unused blocks.
+//!
+//! Manifests go first. A pack goes once the needed blocks were read back from new packs.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use blockraft_objects_age::SUFFIX;
+use blockraft_node_core::packs::layout::{CATALOGS, INDEXES, MANIFESTS, PACKS, PackId, list};
+use blockraft_node_core::packs::manifest::{self, Backup};
+use futures::TryStreamExt;
+
+use crate::backup::repository::clock::now;
+use crate::backup::repository::entries::{Entries, Order, Sorter};
+use crate::backup::repository::error::BackupError;
+use crate::backup::repository::inventory::{Access, Inventory, Pack};
+use crate::backup::repository::lock::{Lock, Purpose, require_unlocked};
+use crate::backup::repository::pack_writer::{Check, PackWriter};
+use crate::backup::repository::opened::Repository;
+use crate::backup::repository::retention::Retention;
+use crate::backup::repository::swarm_keys;
+
+/// The result of a prune.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Pruned {
+    /// The ids of the removed backups.
+    pub removed: Vec<String>,
+    /// The number of remaining backups.
+    pub kept: usize,
+    /// By how many bytes the repository has shrunk.
+    pub freed_bytes: u64,
+    /// The ids of the backups that stay only because they are the last with a peer or IPNS key.
+    pub kept_for_keys: Vec<String>,
+}
+
+/// The packs to remove. Packs in neither list stay.
+struct Plan {
+    unused: Vec<Pack>,
+    rewritten: Vec<Pack>,
+    /// One copy of each needed block of the rewritten packs, by place.
+    moved: Entries,
+}
+
+#[derive(Default)]
+struct Usage {
+    /// The bytes of the needed blocks in the pack.
+    bytes: u64,
+    has_duplicates: bool,
+}
+
+impl Repository {
+    /// A dry run of [`prune`](Self::prune), without the number of bytes. It makes the checks that precede the first
+    /// deletion, including the one for locks.
+    ///
+    /// # Errors
+    /// See [`BackupError`].
+    pub async fn preview_prune(&self, retention: &Retention) -> Result<Pruned, BackupError> {
+        self.refuse_bucket().await?;
+        let (kept, pruned) = self.select(retention).await?;
+        require_unlocked(&*self.store, self.lock_lifetime).await?;
+        self.prepare_prune(&kept, Access::Read).await?;
+        Ok(pruned)
+    }
+
+    /// Removes backups according to `retention`, and the leftovers of interrupted runs.
+    ///
+    /// # Errors
+    /// See [`BackupError`]. No object is removed while a retained backup is unreadable or inconsistent, or lacks
+    /// more than its [lost blocks](Backup::lost_blocks).
+    pub async fn prune(&self, retention: &Retention) -> Result<Pruned, BackupError> {
+        // A wrong store gets no lock.
+        self.refuse_bucket().await?;
+        retention.split(self.list().await?, now())?;
+        let lock = Lock::store(&self.direct, self.patience(), Purpose::Prune).await?;
+        lock.around(self.lock_lifetime, self.prune_locked(retention, &lock)).await
+    }
+
+    async fn prune_locked(&self, retention: &Retention, lock: &Lock<'_>) -> Result<Pruned, BackupError> {
+        let (kept, pruned) = self.select(retention).await?;
+        let (inventory, Plan { unused, rewritten, moved }) = self.prepare_prune(&kept, Access::Write).await?;
+        for id in &pruned.removed {
+            self.delete(lock, &manifest::key(id)).await?;
+        }
+        let mut freed_bytes = self.delete_catalogs(lock, &kept).await?;
+        for id in &inventory.orphans {
+            self.delete(lock, &id.index_key()).await?;
+        }
+        for folder in [PACKS, INDEXES, CATALOGS, MANIFESTS] {
+            self.store.remove_unfinished_of(folder, is_own).await?;
+        }
+        // Unused packs go before any pack is written: the store may be full.
+        freed_bytes += self.delete_packs(lock, &unused).await?;
+        let written = self.repack(&inventory, &moved).await?;
+        freed_bytes += self.delete_packs(lock, &rewritten).await?;
+        Ok(Pruned { freed_bytes: freed_bytes.saturating_sub(written), ..pruned })
+    }
+
+    /// The backups that stay, and the result of a prune, without the number of bytes.
+    async fn select(&self, retention: &Retention) -> Result<(Vec<Backup>, Pruned), BackupError> {
+        let listing = self.list().await?;
+        let all = listing.backups.clone();
+        let (mut kept, mut removed) = retention.split(listing, now())?;
+        let mut kept_for_keys = Vec::new();
+        for history in retention.histories(&all) {
+            for (backup, _) in self.latest_keys(&history).await? {
+                if let Some(place) = removed.iter().position(|id| *id == backup.id) {
+                    kept_for_keys.push(removed.remove(place));
+                    kept.push(backup.clone());
+                }
+            }
+        }
+        let pruned = Pruned { removed, kept: kept.len(), freed_bytes: 0, kept_for_keys };
+        Ok((kept, pruned))
+    }
+
+    /// Checks the backups that stay, and decides what happens to each pack.
+    async fn prepare_prune(&self, kept: &[Backup], access: Access) -> Result<(Arc<Inventory>, Plan), BackupError> {
+        let inventory = Inventory::load(&self.store, access).await?;
+        let plan = plan(&inventory, &self.needed(&inventory, kept).await?)?;
+        Ok((inventory, plan))
+    }
+
+    /// A bit for each copy in the inventory, set for the first copy of each block in `backups`.
+    async fn needed(&self, inventory: &Inventory, backups: &[Backup]) -> Result<Vec<u8>, BackupError> {
+        let mut bits = vec![0; inventory.copies.count.div_ceil(8) as usize];
+        for backup in backups {
+            self.swarm_keys(backup).await?;
+            let (mut pages, mut copies) = (self.checked_catalog(backup), inventory.copies.cursor());
+            let mut excused = backup.lost_blocks;
+            while let Some(page) = pages.try_next().await? {
+                for row in page.rows() {
+                    let number = copies.seek(&row.multihash)?.map(|_| copies.position() - 1);
+                    match number.and_then(|number| Some((bits.get_mut((number / 8) as usize)?, number % 8))) {
+                        Some((byte, bit)) => *byte |= 1 << bit,
+                        None if 0 < excused => excused -= 1,
+                        None => return Err(BackupError::KeptIncomplete { id: backup.id.clone() }),
+                    }
+                }
+            }
+        }
+        Ok(bits)
+    }
+
+    /// Copies blocks into new packs, and returns the number of bytes written.
+    async fn repack(&self, inventory: &Arc<Inventory>, moved: &Entries) -> Result<u64, BackupError> {
+        let (mut packs, mut spans, mut done) =
+            (PackWriter::new(&self.store, Check::ReadBack), inventory.spans(moved), 0);
+        while let Some(span) = spans.try_next().await? {
+            for (entry, block) in inventory.mend(span).await? {
+                packs.push(block.ok_or(BackupError::Incomplete { blocks: 1, first: entry.name })?).await?;
+                done += u64::from(entry.length);
+            }
+            (self.progress)(done, moved.bytes);
+        }
+        packs.finish().await
+    }
+
+    async fn delete_catalogs(&self, lock: &Lock<'_>, kept: &[Backup]) -> Result<u64, BackupError> {
+        let kept: BTreeSet<&str> = kept.iter().map(|backup| backup.id.as_str()).collect();
+        let unused = |name: &str| {
+            backup_of_chunk(name).filter(|id| !kept.contains(id.as_str())).map(|_| format!("{CATALOGS}/{name}"))
+        };
+        let chunks = list(&*self.store, CATALOGS, unused).await?;
+        for key in chunks.keys() {
+            self.delete(lock, key).await?;
+        }
+        Ok(chunks.values().sum())
+    }
+
+    async fn delete_packs(&self, lock: &Lock<'_>, packs: &[Pack]) -> Result<u64, BackupError> {
+        for pack in packs {
+            self.delete(lock, &pack.id.pack_key()).await?;
+            self.store.delete(&pack.id.index_key()).await?;
+        }
+        Ok(packs.iter().map(|pack| pack.bytes + pack.index_bytes).sum())
+    }
+
+    async fn delete(&self, lock: &Lock<'_>, key: &str) -> Result<(), BackupError> {
+        lock.guard(|| self.direct.delete(key)).await
+    }
+}
+
+/// Whether a backup or a prune could have written `key`, in the clear or encrypted.
+pub(crate) fn is_own(key: &str) -> bool {
+    match key.strip_suffix(SUFFIX).unwrap_or(key).split_once('/') {
+        Some((PACKS, name)) => name.strip_suffix(".car").and_then(PackId::parse).is_some(),
+        Some((INDEXES, name)) => PackId::parse(name).is_some(),
+        Some((CATALOGS, name)) => backup_of_chunk(name).is_some(),
+        Some((MANIFESTS, name)) => manifest::parse_id(name).is_some(),
+        _ => false,
+    }
+}
+
+fn backup_of_chunk(name: &str) -> Option<String> {
+    let (id, number) = name.split_once('.')?;
+    let is_number = number.parse::<usize>().is_ok_and(|parsed| parsed.to_string() == number);
+    manifest::parse_id(id).filter(|_| is_number || number == swarm_keys::SUFFIX)
+}
+
+/// Rewrites mostly unused packs, and packs with duplicates: only a read tells which of two
+/// copies is sound.
+fn plan(inventory: &Inventory, needed: &[u8]) -> std::io::Result<Plan> {
+    let needed_blocks = || {
+        let mut next = 0;
+        let blocks =
+            inventory.copies.cursor().batches(|copies, other| copies.iter().all(|copy| copy.name == other.name));
+        blocks.filter(move |copies| {
+            let number = next;
+            next += copies.as_ref().map_or(0, Vec::len);
+            copies.is_err() || needed.get(number / 8).is_some_and(|byte| byte & (1 << (number % 8)) != 0)
+        })
+    };
+    let mut usages: BTreeMap<u64, Usage> = BTreeMap::new();
+    for copies in needed_blocks() {
+        let copies = copies?;
+        for copy in &copies {
+            let usage = usages.entry(copy.group).or_default();
+            usage.bytes += u64::from(copy.length) + copy.name.as_bytes().len() as u64;
+            usage.has_duplicates |= 1 < copies.len();
+        }
+    }
+    let (mut unused, mut rewritten) = (Vec::new(), BTreeMap::new());
+    for (group, &pack) in (0..).zip(&inventory.packs) {
+        match usages.get(&group) {
+            None => unused.push(pack),
+            Some(usage) if usage.has_duplicates || 2 * usage.bytes + HEADER_BYTES_MAX < pack.bytes => {
+                rewritten.insert(group, pack);
+            }
+            Some(_) => {}
+        }
+    }
+    let mut moved = Sorter::new(Order::Place)?;
+    for copies in needed_blocks() {
+        if let Some(copy) = copies?.first().filter(|copy| rewritten.contains_key(&copy.group)) {
+            moved.push(*copy)?;
+        }
+    }
+    Ok(Plan { unused, rewritten: rewritten.into_values().collect(), moved: moved.finish()? })
+}
+
+/// The header of a pack, which no rewrite saves.
+const HEADER_BYTES_MAX: u64 = 128;

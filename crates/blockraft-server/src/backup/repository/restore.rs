@@ -1,0 +1,102 @@
+//! Reads blocks back: all blocks of a backup, or single blocks by name.
+
+use std::sync::Arc;
+
+use blockraft_blocks::Multihash;
+use blockraft_files::{AccessError, BlockAccess};
+use blockraft_node_core::packs::manifest::Backup;
+use futures::TryStreamExt;
+
+use crate::backup::repository::entries::{Order, Sorter};
+use crate::backup::repository::error::BackupError;
+use crate::backup::repository::inventory::{Access, Inventory};
+use crate::backup::repository::named_blocks::NamedBlocks;
+use crate::backup::repository::opened::Repository;
+
+/// The blocks of a backup that have no good copy.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Lack {
+    /// Their number.
+    pub blocks: u64,
+    /// One of the blocks.
+    pub first: Option<Multihash>,
+}
+
+/// What a backup or a restore does about blocks without a good copy.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum OnLack {
+    /// Ends with [`BackupError::Incomplete`] or [`BackupError::Lost`].
+    #[default]
+    Fail,
+    /// Copies all other blocks.
+    GoOn,
+}
+
+impl Lack {
+    pub(crate) fn add(&mut self, name: Multihash) {
+        self.blocks += 1;
+        self.first.get_or_insert(name);
+    }
+
+    pub(crate) const fn check(self, backup: &Backup, on_lack: OnLack) -> Result<(), BackupError> {
+        match (self.first, on_lack) {
+            (Some(first), OnLack::Fail) if self.blocks <= backup.lost_blocks => {
+                Err(BackupError::Lost { blocks: self.blocks, first })
+            }
+            (Some(first), OnLack::Fail) => Err(BackupError::Incomplete { blocks: self.blocks, first }),
+            _ => Ok(()),
+        }
+    }
+}
+
+impl Repository {
+    /// Puts the blocks of `backup` that `destination` doesn't have yet. Every block is hashed.
+    ///
+    /// # Errors
+    /// See [`BackupError`].
+    pub async fn restore_blocks(
+        &self,
+        backup: &Backup,
+        destination: &dyn BlockAccess,
+        on_lack: OnLack,
+    ) -> Result<Lack, BackupError> {
+        let unwritten = |error: AccessError| BackupError::Destination(error.into());
+        let inventory = Inventory::load(&self.store, Access::Read).await?;
+        let (mut wanted, mut lack) = (Sorter::new(Order::Place)?, Lack::default());
+        let (mut pages, mut copies) = (self.catalog(backup), inventory.copies.cursor());
+        while let Some(page) = pages.try_next().await? {
+            let names: Vec<Multihash> = page.rows().iter().map(|row| row.multihash).collect();
+            let present = destination.has_blocks(&names).await.map_err(unwritten)?;
+            for (name, _) in names.into_iter().zip(present).filter(|(_, is_present)| !is_present) {
+                match copies.seek(&name)? {
+                    Some(copy) => wanted.push(copy)?,
+                    None => lack.add(name),
+                }
+            }
+        }
+        lack.check(backup, on_lack)?;
+        let wanted = wanted.finish()?;
+        let (mut spans, mut done) = (inventory.spans(&wanted), 0);
+        while let Some(span) = spans.try_next().await? {
+            let mut blocks = Vec::with_capacity(span.len());
+            for (entry, block) in inventory.mend(span).await? {
+                done += u64::from(entry.length);
+                block.map_or_else(|| lack.add(entry.name), |block| blocks.push(block));
+            }
+            lack.check(backup, on_lack)?;
+            destination.put_blocks(blocks).await.map_err(unwritten)?;
+            (self.progress)(done, wanted.bytes);
+        }
+        Ok(lack)
+    }
+
+    /// Read access to the blocks of all backups, for example to export a graph.
+    ///
+    /// # Errors
+    /// See [`BackupError`].
+    pub async fn blocks(&self) -> Result<Arc<dyn BlockAccess>, BackupError> {
+        Ok(Arc::new(NamedBlocks::new(Inventory::load(&self.store, Access::Read).await?)))
+    }
+}

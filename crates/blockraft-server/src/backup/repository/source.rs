@@ -1,0 +1,79 @@
+//! The cluster that a backup reads.
+
+use std::fmt;
+
+use async_trait::async_trait;
+use blockraft_blocks::{Block, Multihash};
+use blockraft_types::{ClusterId, NodeId};
+use bytes::Bytes;
+
+use crate::backup::repository::error::Cause;
+
+/// Dumps of a catalog, and their blocks.
+#[async_trait]
+pub trait Source: Send + Sync {
+    /// The cluster.
+    fn cluster(&self) -> ClusterId;
+
+    /// The cluster's time in seconds since 1970, which dates the backup. With `None`, this machine's clock does.
+    async fn time(&self) -> Option<u64> {
+        None
+    }
+
+    /// A page of the dump. Page 0 begins a new dump, and later pages are asked for in order.
+    async fn page(&mut self, number: u64) -> Result<SourcePage, Cause>;
+
+    /// The blocks with these names and lengths, in order; `None` for a block that was deleted since the dump, or
+    /// that is lost for certain. A block that is out of reach for now is an error.
+    ///
+    /// A call names a single block, or at most 512 blocks of 4 MiB in all.
+    async fn blocks(&self, wanted: Vec<(Multihash, u32)>) -> Result<Vec<Option<Block>>, Cause>;
+
+    /// The peer and IPNS keys, and a sentence for each that is missing. Only an encrypted repository asks for them.
+    #[doc(hidden)]
+    async fn swarm_keys(&self) -> (Vec<SwarmKey>, Vec<String>) {
+        (Vec::new(), Vec::new())
+    }
+}
+
+/// A peer or IPNS key. It can't be serialized, and `Debug` hides the secret.
+#[doc(hidden)]
+pub struct SwarmKey {
+    /// The name of the key.
+    pub name: String,
+    /// A member that had the key.
+    pub holder: NodeId,
+    secret: Vec<u8>,
+}
+
+impl SwarmKey {
+    /// `secret` has the format of `ipfs key export`.
+    #[must_use]
+    pub const fn new(name: String, holder: NodeId, secret: Vec<u8>) -> Self {
+        Self { name, holder, secret }
+    }
+
+    /// The secret bytes.
+    #[must_use]
+    pub fn expose(&self) -> &[u8] {
+        &self.secret
+    }
+}
+
+impl fmt::Debug for SwarmKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("SwarmKey").field("name", &self.name).field("holder", &self.holder).finish_non_exhaustive()
+    }
+}
+
+/// The result of [`Source::page`].
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum SourcePage {
+    /// An [encoded](blockraft_catalog::dump::DumpPage::encode) page.
+    Next(Bytes),
+    /// The dump has no more pages.
+    End,
+    /// The dump has ended early, for example with its node.
+    Lost,
+}

@@ -1,0 +1,105 @@
+//! The peer and IPNS keys of a backup, which only an encrypted repository stores.
+
+use blockraft_objects::ObjectStore;
+use blockraft_node_core::packs::layout::{CATALOGS, read};
+use blockraft_node_core::packs::manifest::{Backup, digest};
+use blockraft_types::NodeId;
+
+use crate::backup::repository::error::BackupError;
+use crate::backup::repository::opened::Repository;
+use crate::backup::repository::source::{Source, SwarmKey};
+
+/// A store that encrypts. Nothing else asks a source for keys, or serializes them.
+pub(crate) struct KeyStore<'a>(&'a dyn ObjectStore);
+
+/// The name, the holder and the secret of a key.
+type Stored = (String, u64, Vec<u8>);
+
+impl<'a> KeyStore<'a> {
+    /// `None` for a clear repository.
+    pub(crate) fn of(repository: &'a Repository) -> Option<Self> {
+        repository.is_encrypted().then(|| Self(&*repository.store))
+    }
+
+    /// Stores the keys of `source`, and notes them in `backup`. Returns the bytes written.
+    pub(crate) async fn save(self, source: &dyn Source, backup: &mut Backup) -> Result<u64, BackupError> {
+        let (keys, missing) = source.swarm_keys().await;
+        backup.missing_keys = missing;
+        if keys.is_empty() {
+            return Ok(0);
+        }
+        let stored: Vec<Stored> =
+            keys.iter().map(|key| (key.name.clone(), key.holder.0, key.expose().into())).collect();
+        let bytes =
+            postcard::to_vec(&(FORMAT, stored)).map_err(|error| BackupError::Source(error.to_string().into()))?;
+        let length = bytes.len() as u64;
+        backup.swarm_keys = Some((length, digest(&bytes)));
+        self.0.put(&object_key(&backup.id), bytes.into()).await?;
+        Ok(length)
+    }
+}
+
+impl Repository {
+    /// The peer and IPNS keys in a backup.
+    ///
+    /// # Errors
+    /// See [`BackupError`].
+    #[doc(hidden)]
+    pub async fn swarm_keys(&self, backup: &Backup) -> Result<Vec<SwarmKey>, BackupError> {
+        let Some((length, expected)) = &backup.swarm_keys else { return Ok(Vec::new()) };
+        let key = object_key(&backup.id);
+        let Some(bytes) = read(&*self.store, &key, 0..*length).await?.filter(|bytes| digest(bytes) == *expected) else {
+            return Err(BackupError::Damaged { id: backup.id.clone(), key });
+        };
+        let Ok((FORMAT, stored)) = postcard::from_bytes::<(u8, Vec<Stored>)>(&bytes) else {
+            return Err(BackupError::Newer { key });
+        };
+        Ok(stored.into_iter().map(|(name, holder, secret)| SwarmKey::new(name, NodeId(holder), secret)).collect())
+    }
+
+    /// The keys that a cluster may still need, each with the newest backup that has it. `history` is newest first.
+    ///
+    /// The search in a cluster ends with the first backup that has all keys of its time, since that cluster deleted any
+    /// other key on purpose. It goes on for the IPNS keys of the cluster's ancestors, which a restore may have left out.
+    /// It skips damaged keys, so that they can be pruned.
+    ///
+    /// # Errors
+    /// See [`BackupError`].
+    #[doc(hidden)]
+    pub async fn latest_keys<'a>(&self, history: &[&'a Backup]) -> Result<Vec<(&'a Backup, SwarmKey)>, BackupError> {
+        let mut latest: Vec<(&Backup, SwarmKey)> = Vec::new();
+        let mut finished: Option<&str> = None;
+        for &backup in history {
+            if finished == Some(backup.cluster.as_str()) {
+                continue;
+            }
+            let keys = match self.swarm_keys(backup).await {
+                Err(BackupError::Damaged { .. }) => continue,
+                keys => keys?,
+            };
+            let is_complete = !keys.is_empty() && backup.missing_keys.is_empty();
+            for key in keys {
+                let is_wanted = finished.is_none() || key.name != PEER_KEY;
+                if is_wanted && latest.iter().all(|(_, known)| known.expose() != key.expose()) {
+                    latest.push((backup, key));
+                }
+            }
+            if is_complete {
+                finished = Some(backup.cluster.as_str());
+            }
+        }
+        Ok(latest)
+    }
+}
+
+fn object_key(id: &str) -> String {
+    format!("{CATALOGS}/{id}.{SUFFIX}")
+}
+
+/// Stands in the place of a chunk's number, so that the keys are pruned with the catalog.
+pub(crate) const SUFFIX: &str = "keys";
+
+/// The name of a member's peer key.
+const PEER_KEY: &str = "self";
+
+const FORMAT: u8 = 1;

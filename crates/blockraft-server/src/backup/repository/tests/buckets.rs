@@ -1,0 +1,151 @@
+//! The folder of a cluster, which changes while it is read.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use blockraft_blocks::MemoryStore;
+use blockraft_files::StoreAccess;
+use blockraft_objects::{MemoryObjects, ObjectError, ObjectInfo, ObjectStore};
+use blockraft_node_core::packs::layout::{CLUSTER_MARKER, PackId};
+use blockraft_node_core::packs::manifest;
+use bytes::Bytes;
+use futures::stream::BoxStream;
+use parking_lot::Mutex;
+
+use crate::backup::repository::tests::cluster::{Cluster, copy_of, objects, repository};
+use crate::backup::repository::{Backup, BackupError, Depth, OnLack, Repository, Retention};
+
+/// Refuses writes, and removes the `doomed` objects before a chosen read.
+#[derive(Debug)]
+struct Living {
+    store: MemoryObjects,
+    doomed: Vec<String>,
+    reads_left: Mutex<i64>,
+}
+
+#[async_trait]
+impl ObjectStore for Living {
+    async fn put(&self, key: &str, _: Bytes) -> Result<(), ObjectError> {
+        panic!("wrote {key}")
+    }
+
+    async fn get(&self, key: &str, range: Range<u64>) -> Result<Bytes, ObjectError> {
+        let left = {
+            let mut left = self.reads_left.lock();
+            *left -= 1;
+            *left
+        };
+        for key in self.doomed.iter().filter(|_| left < 0) {
+            self.store.delete(key).await?;
+        }
+        self.store.get(key, range).await
+    }
+
+    fn list(&self, folder: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
+        self.store.list(folder)
+    }
+
+    async fn delete(&self, key: &str) -> Result<(), ObjectError> {
+        panic!("deleted {key}")
+    }
+}
+
+/// A folder with two checkpoints. Returns the newer one, and the objects that it doesn't need.
+async fn folder() -> (MemoryObjects, Backup, Vec<String>) {
+    let (store, mut cluster) = (MemoryObjects::new(), Cluster::with(1..4));
+    repository(&store).create(&mut cluster).await.unwrap();
+    let mut doomed: Vec<String> = objects(&store, "").await.into_keys().collect();
+    cluster.delete(1..4);
+    cluster.put(4..7);
+    let newer = repository(&store).create(&mut cluster).await.unwrap().backup;
+    // Second copies of the newer blocks, without an index.
+    let packs = objects(&store, "packs").await.into_iter().filter(|(key, _)| !doomed.contains(key));
+    for (number, (_, pack)) in (0..).zip(packs.collect::<Vec<_>>()) {
+        store.put(&PackId(number).pack_key(), pack).await.unwrap();
+        doomed.push(PackId(number).pack_key());
+    }
+    store.put(CLUSTER_MARKER, "mine".into()).await.unwrap();
+    (store, newer, doomed)
+}
+
+#[tokio::test]
+async fn no_writer_enters_the_folder_of_a_cluster() {
+    let (unmarked, mut checkpoint, _) = folder().await;
+    checkpoint.is_checkpoint = true;
+    unmarked.put(&manifest::key(&checkpoint.id), checkpoint.encode()).await.unwrap();
+    unmarked.delete(CLUSTER_MARKER).await.unwrap();
+    let taken = folder().await.0;
+    taken.put("holders/heir", "mine".into()).await.unwrap();
+    taken.delete(CLUSTER_MARKER).await.unwrap();
+    for store in [folder().await.0, unmarked, taken] {
+        let living = Living { store, doomed: Vec::new(), reads_left: Mutex::new(0) };
+        let (repository, rule) = (Repository::new(Arc::new(living)), Retention::default().keep_last(1));
+        for refused in [
+            repository.create(&mut Cluster::with([9])).await.map(drop),
+            repository.prune(&rule).await.map(drop),
+            repository.preview_prune(&rule).await.map(drop),
+            repository.verify(Depth::Repair).await.map(drop),
+        ] {
+            assert!(matches!(refused, Err(BackupError::BucketOfCluster)), "{refused:?}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn objects_that_the_cluster_removes_at_any_moment_are_no_damage() {
+    let (store, newer, doomed) = folder().await;
+    for depth in [Some(Depth::Names), Some(Depth::Blocks), None] {
+        for reads in 0.. {
+            let (store, doomed) = (copy_of(&store).await, doomed.clone());
+            let living = Arc::new(Living { store, doomed, reads_left: Mutex::new(reads) });
+            let repository = Repository::new(Arc::<Living>::clone(&living));
+            if let Some(depth) = depth {
+                let verified = repository.verify(depth).await.unwrap();
+                assert!(verified.backups.iter().all(|(_, result)| result.is_ok()), "{reads}: {verified:?}");
+                assert!(verified.damaged.is_empty() && verified.backups.iter().any(|(id, _)| *id == newer.id));
+            } else {
+                assert_eq!(repository.find(None).await.unwrap(), newer);
+                let blocks = StoreAccess(Arc::new(MemoryStore::new()));
+                repository.restore_blocks(&newer, &blocks, OnLack::Fail).await.unwrap();
+                assert_eq!(blocks.0.count().await.unwrap(), 3);
+            }
+            if 0 <= *living.reads_left.lock() {
+                break;
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_pack_that_a_checkpoint_needs_is_missed() {
+    let (store, ..) = folder().await;
+    let doomed: Vec<String> = objects(&store, "packs").await.into_keys().collect();
+    let living = Living { store, doomed, reads_left: Mutex::new(0) };
+    let verified = Repository::new(Arc::new(living)).verify(Depth::Blocks).await.unwrap();
+    assert!(!verified.damaged.is_empty());
+    assert!(matches!(verified.backups[..], [(_, Err(BackupError::Incomplete { .. })), (_, Err(_))]));
+}
+
+#[tokio::test]
+async fn the_only_folder_with_a_checkpoint_stands_for_a_store_without_backups() {
+    let store = MemoryObjects::new();
+    let put = async |folder: &str, key: &str| store.put(&format!("{folder}/{key}"), "?".into()).await.unwrap();
+    let find = async || repository(&store).find_cluster_folder().await;
+    let [first, second] =
+        [2, 1].map(|number| format!("{}-{number:016x}", blockraft_types::ClusterId::from_bytes([7; 16])));
+    let id = |day: u8| format!("2026010{day}T000000Z-00000000");
+    put(&second, CLUSTER_MARKER).await;
+    put("nightly", &format!("manifests/{}", id(9))).await;
+    assert_eq!(find().await.unwrap(), None);
+    for day in [1, 2] {
+        put(&first, &format!("manifests/{}", id(day))).await;
+    }
+    assert_eq!(find().await.unwrap(), Some(first.clone()));
+    put(&second, &format!("manifests/{}", id(3))).await;
+    let Err(BackupError::SeveralFolders { folders }) = find().await else { panic!("one was chosen") };
+    assert_eq!(folders, [(first, id(2)), (second, id(3))]);
+    put("manifests", &id(4)).await;
+    assert_eq!(find().await.unwrap(), None);
+    assert_eq!(repository(&store).cluster_folders().await.unwrap(), folders);
+}

@@ -1,0 +1,122 @@
+//! Checks that every backup could be restored.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use blockraft_node_core::packs::layout::{MANIFESTS, PACKS, list};
+use blockraft_node_core::packs::manifest::{self, Backup};
+
+use crate::backup::repository::error::BackupError;
+use crate::backup::repository::intact::Search;
+use crate::backup::repository::inventory::{Access, Inventory};
+use crate::backup::repository::omitted_keys;
+use crate::backup::repository::recheck::OnUnreadable;
+use crate::backup::repository::opened::{Listing, Repository};
+use crate::backup::repository::restore::OnLack;
+
+/// How much a verification does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Depth {
+    /// Reads manifests, catalogs and indexes, and compares the lengths of packs.
+    Names,
+    /// Also hashes every block.
+    Blocks,
+    /// Also makes the indexes list exactly the sound copies, so that the next backup copies the other blocks again.
+    Repair,
+}
+
+/// The result of a verification.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Verified {
+    /// The id of each backup, and any obstacle to a restore.
+    pub backups: Vec<(String, Result<(), BackupError>)>,
+    /// The keys of damaged or missing packs, and of damaged indexes.
+    pub damaged: BTreeSet<String>,
+    /// If the newest checkpoint or restore point is damaged: the [newest intact](Repository::newest_intact) one.
+    pub fallback: Option<Backup>,
+    /// By id, the [missing keys](Backup::missing_keys) of each backup that has left any out. Checkpoints never have keys,
+    /// and aren't listed.
+    pub missing_keys: BTreeMap<String, Vec<String>>,
+}
+
+impl Repository {
+    /// Checks all backups, and the newest restore point.
+    ///
+    /// Only [`Depth::Repair`] writes, and not into the folder of a cluster.
+    ///
+    /// Backups and unneeded packs that are removed meanwhile are no damage.
+    ///
+    /// # Errors
+    /// There is no backup, or the check couldn't be finished. Damage is a result, not an error.
+    pub async fn verify(&self, depth: Depth) -> Result<Verified, BackupError> {
+        if depth == Depth::Repair {
+            self.refuse_bucket().await?;
+        }
+        // Manifests first: the packs of a backup are older than its manifest.
+        let Listing { backups, unreadable } = self.list_with_point(None).await?;
+        if backups.is_empty() && unreadable.is_empty() {
+            return Err(BackupError::Empty);
+        }
+        let inventory = Inventory::load(&self.store, Access::Read).await?;
+        let mut damaged = BTreeSet::from_iter(inventory.damaged.clone());
+        let sound = match depth {
+            Depth::Names => inventory.copies.clone(),
+            Depth::Blocks => self.sound_copies(&inventory, &mut damaged).await?,
+            Depth::Repair => {
+                let all = (0..inventory.packs.len() as u64).collect();
+                self.rewrite_indexes(&inventory, &all, OnUnreadable::Fail, &mut damaged).await?;
+                Inventory::load(&self.store, Access::Write).await?.copies.clone()
+            }
+        };
+        let mut results: Vec<_> = unreadable.into_iter().map(|(id, error)| (id, Err(error))).collect();
+        let mut missing_keys = BTreeMap::new();
+        for backup in backups {
+            let missing = self.missing_blocks(&backup, &sound).await;
+            // An unencrypted backup of release 0.7.0 doesn't list its missing keys.
+            let is_keyless = !self.is_encrypted() && !backup.is_checkpoint && backup.swarm_keys.is_none();
+            let keys = match &missing {
+                Ok(missing) if is_keyless => omitted_keys::describe(&missing.ipns_keys, omitted_keys::NOT_ENCRYPTED),
+                Ok(_) | Err(_) => backup.missing_keys.clone(),
+            };
+            if !keys.is_empty() {
+                missing_keys.insert(backup.id.clone(), keys);
+            }
+            let blocks = missing.and_then(|it| it.lack.check(&backup, OnLack::Fail));
+            match blocks.and(self.swarm_keys(&backup).await.map(drop)) {
+                Err(error @ (BackupError::Store(_) | BackupError::Temporary(_))) => return Err(error),
+                result => results.push((backup.id, result)),
+            }
+        }
+        if results.iter().any(|(_, result)| result.is_err()) {
+            let ids = list(&*self.store, MANIFESTS, manifest::parse_id).await?;
+            let points = self.points().await?;
+            results.retain(|(id, result)| result.is_ok() || ids.contains_key(id) || points.contains(id));
+        }
+        if results.is_empty() {
+            return Err(BackupError::Replaced);
+        }
+        // An interrupted prune also leaves indexes without a pack, but no incomplete backup.
+        if results.iter().any(|(_, result)| matches!(result, Err(BackupError::Incomplete { .. }))) {
+            damaged.extend(inventory.orphans.iter().map(|id| id.pack_key()));
+        } else if !damaged.is_empty() {
+            let packs = list(&*self.store, PACKS, |name| Some(format!("{PACKS}/{name}"))).await?;
+            damaged.retain(|key| !key.starts_with(PACKS) || packs.contains_key(key));
+        }
+        let fallback = match results.iter().max_by_key(|(id, _)| id) {
+            Some((id, Err(error))) if error.is_damage() => {
+                self.search(&Search { up_to: Some(id.clone()), ..Search::default() }, Some(sound)).await?.state
+            }
+            _ => None,
+        };
+        Ok(Verified { backups: results, damaged, fallback, missing_keys })
+    }
+
+    /// The state that [`newest_intact`](Self::newest_intact) finds, which may be a restore point.
+    ///
+    /// # Errors
+    /// As [`newest_intact`](Self::newest_intact).
+    pub async fn whole_checkpoint(&self, depth: Depth) -> Result<Option<Backup>, BackupError> {
+        Ok(self.newest_intact(&Search { reads_blocks: depth != Depth::Names, ..Search::default() }).await?.state)
+    }
+}
