@@ -1,6 +1,6 @@
 //! The example `replicate` of `blockraft-flatfs`, on the RocksDB log.
 
-#[path = "../../crates/blockraft-flatfs/examples/replicate/program.rs"]
+#[path = "../../crates/adapters/flatfs/examples/replicate/program.rs"]
 mod program;
 
 fn main() -> anyhow::Result<()> {

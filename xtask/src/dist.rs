@@ -118,7 +118,7 @@ mod tests {
         {
             documents.get(path).unwrap();
         }
-        for path in ["xtask/README.md", "crates/job-queue/README.md", "tests/clients/table/README.md"] {
+        for path in ["xtask/README.md", "examples/job-queue/README.md", "tests/clients/table/README.md"] {
             documents.get(path).unwrap();
         }
         assert!(documents.get("Cargo.toml").is_err());

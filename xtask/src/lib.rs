@@ -2,7 +2,7 @@
 //!
 //! A command is a file with arguments and `run`, plus a line in [`commands`]. CI runs only such commands, so a change
 //! that passes locally passes in CI. Commands that build call [`setup::ensure`] first, at a cost of milliseconds on a
-//! ready machine. The public modules also serve the package `xtask-trials` and the tests of the program.
+//! ready machine. The public modules also serve the package `xtask-e2e` and the tests of the program.
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a command line tool talks to its terminal")]
 #![expect(missing_docs, reason = "the library is not published")]
 

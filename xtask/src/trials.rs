@@ -1,4 +1,4 @@
-//! Hands a command over to the package `xtask-trials`, which is compiled on first use.
+//! Hands a command over to the package `xtask-e2e`, which is compiled on first use.
 
 use std::ffi::OsString;
 use std::os::unix::process::CommandExt;
@@ -25,14 +25,14 @@ impl Trial {
     /// Replaces this process, so that signals and the exit code are those of the trial.
     pub(crate) fn run(self, workspace: &Workspace) -> Result<()> {
         let name = std::env::args_os().nth(1);
-        Err(Command::new(build(workspace)?).args(name).args(self.options).exec()).context("can't start xtask-trials")
+        Err(Command::new(build(workspace)?).args(name).args(self.options).exec()).context("can't start xtask-e2e")
     }
 }
 
 /// Builds the program, and returns its path.
 fn build(workspace: &Workspace) -> Result<PathBuf> {
-    process::run(workspace.cargo().args(["build", "--locked", "--package", "xtask-trials"]), BUILD_TIME_MAX)?;
-    Ok(programs::target(workspace)?.join("debug/xtask-trials"))
+    process::run(workspace.cargo().args(["build", "--locked", "--package", "xtask-e2e"]), BUILD_TIME_MAX)?;
+    Ok(programs::target(workspace)?.join("debug/xtask-e2e"))
 }
 
 const BUILD_TIME_MAX: Duration = Duration::from_secs(30 * 60);

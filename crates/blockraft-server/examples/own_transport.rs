@@ -7,7 +7,7 @@
 //! With the arguments `serve --data DIR`, the program is one server, as `cargo xtask cluster --server-program` needs.
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "an example reports its steps")]
 
-#[path = "../../blockraft-transport/examples/tcp_transport.rs"]
+#[path = "../../base/transport/examples/tcp_transport.rs"]
 #[allow(unfulfilled_lint_expectations, unreachable_pub, reason = "the file is a library in its own crate")]
 mod tcp_transport;
 

@@ -1,7 +1,7 @@
 """Prints random values as dag-json, each with the dag-cbor that libipld makes of it.
 
     pip install libipld==3.5.0
-    python tests/clients/ipld/generate.py > crates/blockraft-files/golden/libipld.json
+    python tests/clients/ipld/generate.py > crates/ipfs/files/golden/libipld.json
 """
 
 import base64

@@ -1,5 +1,5 @@
 // Imports trees from seeds with the importer of IPFS in JavaScript, and writes the CIDs of their roots.
-// `crates/blockraft-files/tests/vectors/importer.rs` makes the same trees: change both generators together.
+// `crates/ipfs/files/tests/vectors/importer.rs` makes the same trees: change both generators together.
 //
 //   npm ci && npm run answers
 

@@ -28,7 +28,7 @@ pub(crate) fn build(workspace: &Workspace) -> Result<&'static PathBuf> {
         "--bin=blockraft-load",
         "--bin=blockraft-sim",
         "--bin=library-demo-rocksdb",
-        "--bin=xtask-trials",
+        "--bin=xtask-e2e",
         "--example=block_fault_test",
         "--example=check_bucket",
         "--example=fault_test",
@@ -154,7 +154,7 @@ fn trial(workspace: &Workspace, arguments: &str) -> Result<()> {
 
 fn command(workspace: &Workspace, arguments: &str) -> Result<Command> {
     let programs = build(workspace)?;
-    let mut trial = Command::new(programs.join("xtask-trials"));
+    let mut trial = Command::new(programs.join("xtask-e2e"));
     trial.current_dir(workspace.root()).args(arguments.split(' ')).arg("--programs").arg(programs);
     Ok(trial)
 }

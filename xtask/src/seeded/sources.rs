@@ -48,7 +48,7 @@ pub(crate) fn update(path: &Path, bytes: &[u8]) -> Result<()> {
     written.with_context(|| format!("can't write {}", path.display()))
 }
 
-/// The mistakes by the folder of the changed crate, such as `crates/blockraft-core`.
+/// The mistakes by the folder of the changed crate, such as `crates/raft/core`.
 struct Crates<'a> {
     known: &'a [Mistake],
     mistakes: BTreeMap<String, Vec<&'a Mistake>>,
@@ -142,7 +142,7 @@ fn remove_others(folder: &Path, kept: &BTreeSet<PathBuf>) -> std::io::Result<()>
 pub(crate) const RECORD: &str = "XTASK_MISTAKES_MADE";
 
 /// The simulator reports how long each mistake goes unnoticed, so it needs the whole list.
-const SIMULATOR: &str = "crates/blockraft-sim";
+const SIMULATOR: &str = "tests/sim";
 
 const SWITCH: &str = r#"
 #[doc = "Known mistakes, of which a thread makes the one that was chosen for it."] pub mod planted {

@@ -72,7 +72,7 @@ const LEFT_OUT_PACKAGES: &[&str] = &[
     "build-cache",
     "job-queue",
     "xtask",
-    "xtask-trials",
+    "xtask-e2e",
 ];
 
 const PROGRAM: &str = "blockraft";

@@ -82,7 +82,7 @@ fn key_of_test(test: &CompiledTest) -> (&str, &str) {
 }
 
 /// The steps `ccache` and `large-object` run these tests by name.
-const OWN_STEPS: &str = "crates/build-cache/tests/acceptance";
+const OWN_STEPS: &str = "examples/build-cache/tests/acceptance";
 
 #[cfg(test)]
 mod tests {

@@ -20,7 +20,7 @@ pub(crate) fn check(tree: &Tree) -> Vec<Finding> {
 }
 
 /// Files that call `exists` of another type.
-const EXEMPT: &[&str] = &["crates/blockraft-node-core/src/tiering/ownership.rs"];
+const EXEMPT: &[&str] = &["crates/ipfs/node-core/src/tiering/ownership.rs"];
 
 #[cfg(test)]
 mod tests {

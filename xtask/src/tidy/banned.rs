@@ -123,7 +123,7 @@ mod tests {
     use crate::tidy::tree::Tree;
 
     fn found(floor: u8, text: &str) -> usize {
-        check(&Tree::of_files(&[("crates/blockraft-core/src/a.rs", text)]).with_member("blockraft-core", floor)).len()
+        check(&Tree::of_files(&[("crates/raft/core/src/a.rs", text)]).with_member("blockraft-core", floor)).len()
     }
 
     #[test]
@@ -151,7 +151,7 @@ mod tests {
     #[test]
     fn a_crate_that_does_not_link_the_bans_is_found() {
         let tree = |own: &str| {
-            let files = [("clippy-below-floor-2.toml", "bans"), ("crates/blockraft-core/clippy.toml", own)];
+            let files = [("clippy-below-floor-2.toml", "bans"), ("crates/raft/core/clippy.toml", own)];
             Tree::of_files(&files).with_member("blockraft-core", 1)
         };
         assert_eq!(check(&tree("bans")).len(), 0);

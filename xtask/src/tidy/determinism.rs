@@ -8,7 +8,7 @@ use crate::tidy::tree::Tree;
 pub(crate) fn check(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     let is_simulated =
-        |path: &str| CRATES.iter().any(|name| path.starts_with(&format!("crates/blockraft-{name}/src/")));
+        |path: &str| CRATES.iter().any(|name| path.starts_with(&format!("crates/blockraft-cli-{name}/src/")));
     for file in
         tree.rust_files().filter(|file| !file.is_test() && is_simulated(&file.path) && !EXEMPT.contains(&&*file.path))
     {
@@ -36,7 +36,7 @@ pub(crate) fn check(tree: &Tree) -> Vec<Finding> {
 const CRATES: &[&str] = &["node", "peers", "member", "keeper", "cold"];
 
 /// The files that choose between production and simulation.
-const EXEMPT: &[&str] = &["crates/blockraft-node/src/runtime.rs", "crates/blockraft-node/src/consensus_loop.rs"];
+const EXEMPT: &[&str] = &["crates/ipfs/node/src/runtime.rs", "crates/ipfs/node/src/consensus_loop.rs"];
 
 const BANNED: &[&str] = &[
     "tokio::spawn",
@@ -60,7 +60,7 @@ mod tests {
     use crate::tidy::tree::Tree;
 
     fn found(file: &str, text: &str) -> usize {
-        check(&Tree::of_files(&[(&format!("crates/blockraft-node/src/{file}"), text)])).len()
+        check(&Tree::of_files(&[(&format!("crates/ipfs/node/src/{file}"), text)])).len()
     }
 
     #[test]

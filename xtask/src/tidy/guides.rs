@@ -28,7 +28,7 @@ fn of_readme(tree: &Tree) -> Option<Finding> {
     (!block.eq(shown)).then(|| Finding::in_file(&readme.path, format!("its program differs from {EXAMPLE}"), fix))
 }
 
-const EXAMPLE: &str = "crates/blockraft-raft-blocks/examples/block_store.rs";
+const EXAMPLE: &str = "crates/raft/raft-blocks/examples/block_store.rs";
 
 #[cfg(test)]
 mod tests {

@@ -1,0 +1,55 @@
+//! Servers over a lone node in memory, asked through real sockets.
+
+mod access;
+mod api_origins;
+mod audit;
+mod bucket;
+pub(crate) mod client;
+mod cold_reads;
+pub(crate) mod cold_site;
+mod console;
+mod content;
+mod crowd;
+mod denylist;
+mod denylist_lines;
+mod directory_cache;
+mod drain;
+mod fairness;
+pub(crate) mod fake_swarm;
+mod fetching;
+mod first_token;
+mod hosts;
+mod load_balancers;
+mod machine;
+mod manual;
+mod monitoring;
+pub(crate) mod mutated;
+mod operations;
+mod outage;
+mod owner_table;
+mod owners;
+mod page;
+mod patience;
+mod pin_rows;
+mod pinning;
+mod pinning_input;
+mod position;
+mod proxies;
+mod quota;
+mod redirects;
+mod routing;
+mod rpc_denylist;
+pub(crate) mod secure;
+#[path = "../../../../tests/src/settle.rs"]
+#[allow(dead_code, unreachable_pub, reason = "shared with the cluster tests")]
+pub(crate) mod settle;
+pub(crate) mod site;
+mod stale_tokens;
+mod stalls;
+pub(crate) mod stopped_clock;
+mod subdomains;
+mod swarm;
+mod tls;
+mod trustless;
+mod visibility;
+mod web_sites;
