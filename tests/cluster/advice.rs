@@ -2,10 +2,10 @@
 
 use core::time::Duration;
 
-use blockraft_protocol::health::{NextStep, State};
 use blockraft_node::simulation::Process;
 use blockraft_node::{BucketOperation, Consistency, Node};
 use blockraft_objects::ObjectStore;
+use blockraft_protocol::health::{NextStep, State};
 use blockraft_tests::bucket::{Fault, block, put_all};
 use blockraft_tests::tuning::{calm, impatient};
 use blockraft_tests::{Cluster, Trouble, virtual_time};

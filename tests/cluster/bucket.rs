@@ -5,11 +5,11 @@ use blockraft_node::{
     BucketError, BucketOperation, BucketPhase, Consistency, MembersError, MembersObstacle, Outcome, ReadError,
 };
 use blockraft_objects::ObjectStore;
+use blockraft_protocol::client::{DumpAnswer, DumpOperation};
 use blockraft_tests::bucket::{BLOCK_BYTES, Fault, attach, block, brisk, put_all, read_all, until, until_evicted};
 use blockraft_tests::tuning::calm;
 use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually, virtual_time};
 use blockraft_types::NodeId;
-use blockraft_protocol::client::{DumpAnswer, DumpOperation};
 
 /// A cluster whose first blocks, of `count`, are only in the bucket.
 pub(crate) async fn cold(cluster: Cluster, count: u32) -> Cluster {

@@ -4,10 +4,10 @@ use core::pin::pin;
 use core::time::Duration;
 
 use blockraft_node::BucketStatus;
+use blockraft_protocol::client::{DumpAnswer, DumpOperation};
 use blockraft_tests::bucket::{BLOCK_BYTES, Fault, block, put_all, read_all, until, until_evicted};
 use blockraft_tests::{Cluster, virtual_time};
 use blockraft_types::NodeId;
-use blockraft_protocol::client::{DumpAnswer, DumpOperation};
 use tokio::time::timeout;
 
 use crate::bucket::cold;

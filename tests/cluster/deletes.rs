@@ -2,8 +2,8 @@
 
 use blockraft_blocks::{Block, BlockStore, HashCode, Multihash};
 use blockraft_driver::config::CompactionPolicy;
-use blockraft_node_core::payloads::Config;
 use blockraft_node::{Consistency, NodeConfig, Outcome};
+use blockraft_node_core::payloads::Config;
 use blockraft_tests::{Cluster, PATIENCE, eventually, virtual_time};
 
 #[tokio::test(crate = "virtual_time")]

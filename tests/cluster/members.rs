@@ -7,11 +7,11 @@ use std::sync::Arc;
 use blockraft_blocks::{Block, HashCode};
 use blockraft_core::{Config, Options};
 use blockraft_driver::config::CompactionPolicy;
-use blockraft_types::frames::raft::{self, RaftMessage};
 use blockraft_node::{Consistency, MembersError, MembersOutcome, Node, NodeConfig, Standing, StartError};
 use blockraft_tests::tuning::calm;
 use blockraft_tests::{Cluster, PATIENCE, eventually, virtual_time};
 use blockraft_transport::{Incoming, Peer, Transport};
+use blockraft_types::frames::raft::{self, RaftMessage};
 use blockraft_types::message::{Ballot, CampaignId, CampaignReason, RequestVote};
 use blockraft_types::{
     BootNonce, ChangeRefusal, GroupId, Incarnation, LogIndex, Membership, MembershipChange, Message, NodeId, Position,

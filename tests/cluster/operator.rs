@@ -5,9 +5,9 @@
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
-use blockraft_protocol::health::{NextStep, NoReport, Observation, Observations, State, Verdict};
 use blockraft_node::simulation::Process;
 use blockraft_node::{BucketOperation, Consistency, Node};
+use blockraft_protocol::health::{NextStep, NoReport, Observation, Observations, State, Verdict};
 use blockraft_tests::bucket::{Fault, block, put_all};
 use blockraft_tests::{Cluster, PATIENCE, Trouble, settle, virtual_time};
 use blockraft_types::NodeId;

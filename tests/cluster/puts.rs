@@ -3,8 +3,8 @@
 use core::time::Duration;
 
 use blockraft_blocks::{Block, BlockLimits, BlockStore, HashCode};
-use blockraft_node_core::payloads::Config;
 use blockraft_node::{Consistency, Node, NodeConfig, Outcome, WriteError};
+use blockraft_node_core::payloads::Config;
 use blockraft_tests::tuning::calm;
 use blockraft_tests::tuning::impatient;
 use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually, until, virtual_time};

@@ -2,8 +2,8 @@
 
 use blockraft_blocks::{Block, HashCode};
 use blockraft_driver::config::CompactionPolicy;
-use blockraft_node_core::payloads::Config;
 use blockraft_node::{Consistency, Node, NodeConfig, Outcome, Session, WriteError, Written};
+use blockraft_node_core::payloads::Config;
 use blockraft_tests::tuning::{calm, impatient};
 use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually, virtual_time};
 use blockraft_types::{NodeId, Sequence, Turn, Turns};

@@ -3,9 +3,9 @@
 use core::ops::Range;
 
 use blockraft_blocks::{Block, BlockStore, HashCode};
+use blockraft_node::NodeConfig;
 use blockraft_node_core::payloads::Config;
 use blockraft_node_core::payloads::status::StoreStatus;
-use blockraft_node::NodeConfig;
 use blockraft_tests::tuning::calm;
 use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually, virtual_time};
 use blockraft_types::{MembershipChange, NodeId};

@@ -2,8 +2,8 @@
 
 use blockraft_blocks::{Block, BlockStore, HashCode};
 use blockraft_driver::config::CompactionPolicy;
-use blockraft_node_core::payloads::Config;
 use blockraft_node::{Consistency, Node, NodeConfig};
+use blockraft_node_core::payloads::Config;
 use blockraft_tests::tuning::{calm, settle_timeout};
 use blockraft_tests::{Cluster, PATIENCE, Trouble, WATCHDOG, eventually, virtual_time};
 use blockraft_types::NodeId;

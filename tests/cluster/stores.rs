@@ -3,8 +3,8 @@
 use core::time::Duration;
 
 use blockraft_blocks::{Block, BlockStore, HashCode, Lookup};
-use blockraft_node_core::payloads::status::StoreStatus;
 use blockraft_node::{Consistency, NodeConfig, Obstacle, StopReason, WriteError};
+use blockraft_node_core::payloads::status::StoreStatus;
 use blockraft_tests::tuning::{STALL, calm, impatient, settle_timeout};
 use blockraft_tests::{Cluster, PATIENCE, Trouble, WATCHDOG, eventually, virtual_time};
 use blockraft_types::{NodeId, Turns};

@@ -4,9 +4,9 @@ use std::error::Error;
 
 use blockraft_blocks::store::Cause;
 use blockraft_client::{GetError, PutError, StatError};
-use blockraft_files::{AbsentBlock, CatError, ResolvePathError};
 use blockraft_files::dag::file::ReadFileError;
 use blockraft_files::dag::path::ResolveError;
+use blockraft_files::{AbsentBlock, CatError, ResolvePathError};
 
 use crate::exit::{Exit, Failure, of_unavailable};
 

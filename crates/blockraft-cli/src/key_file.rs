@@ -7,8 +7,8 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use blockraft_client::PrivateKey;
-use blockraft_transport_quic::pki::files::write_secret;
 use blockraft_protocol::client::swarm::PRIVATE_KEY_BYTES_MAX;
+use blockraft_transport_quic::pki::files::write_secret;
 
 use crate::exit::{Exit, Failure};
 use crate::output::{Format, Output};

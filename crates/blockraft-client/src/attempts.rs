@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use blockraft_types::NodeId;
 use blockraft_protocol::client::{Refusal, RetryLaterReason};
+use blockraft_types::NodeId;
 use rand::RngExt;
 use tokio::time::{Instant, sleep_until};
 

@@ -2,10 +2,10 @@
 
 use core::time::Duration;
 
+use blockraft_protocol::client::{BucketAnswer, BucketOperation, BucketStatus, GiveUpReason, Refusal, Response};
 use blockraft_types::frames::EncodeError;
 use blockraft_types::frames::frame::Frame;
 use blockraft_types::{NodeId, Position};
-use blockraft_protocol::client::{BucketAnswer, BucketOperation, BucketStatus, GiveUpReason, Refusal, Response};
 use bytes::Bytes;
 use thiserror::Error;
 

@@ -5,6 +5,7 @@ pub(crate) mod outcome;
 use blockraft_blocks::{CidTarget, Multihash};
 use blockraft_protocol::client::{self as wire, Answer, Operation};
 use futures::{FutureExt, StreamExt, stream};
+pub use outcome::{DeleteError, DeleteOutcome};
 use tokio::time::Instant;
 
 use crate::attempts::{Attempts, LAST_ANSWER_PATIENCE};
@@ -13,8 +14,6 @@ use crate::gathering::Kind;
 use crate::pool::AskError;
 use crate::stat::of_names;
 use crate::target::Target;
-
-pub use outcome::{DeleteError, DeleteOutcome};
 
 impl Client {
     /// Deletes a block; the returned outcome is durable on a quorum.

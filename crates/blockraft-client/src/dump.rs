@@ -1,9 +1,9 @@
 //! The requests of a backup.
 
+use blockraft_protocol::client::{DUMP_BYTES_MAX, DumpAnswer, DumpOperation, Response};
 use blockraft_types::frames::EncodeError;
 use blockraft_types::frames::frame::Frame;
 use blockraft_types::{NodeId, Position};
-use blockraft_protocol::client::{DUMP_BYTES_MAX, DumpAnswer, DumpOperation, Response};
 use bytes::Bytes;
 
 use crate::client::Client;

@@ -1,8 +1,8 @@
 //! Getting blocks, verified.
 
 use blockraft_blocks::{Block, CidTarget, HashCode, Multihash};
-use blockraft_types::NodeId;
 use blockraft_protocol::client::{Answer, Consistency, Found, GiveUpReason, Operation};
+use blockraft_types::NodeId;
 use futures::{StreamExt, stream};
 use thiserror::Error;
 

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use blockraft_blocks::Cid;
 use blockraft_files::inlines_links;
-use blockraft_types::ImportId;
 use blockraft_protocol::client::graph::PinExtent;
 use blockraft_protocol::client::{GraphAnswer, GraphChange, GraphOperation, OpenImport, ReferenceChange};
+use blockraft_types::ImportId;
 use tokio::task::AbortHandle;
 use tokio::time::sleep;
 

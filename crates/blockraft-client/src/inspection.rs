@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use blockraft_blocks::{HashCode, Multihash};
-use blockraft_types::NodeId;
 use blockraft_protocol::client::{
     AuditScope, BucketStatus, CatalogAudit, GiveUpReason, Inspection, InspectionAnswer, MemberReport, NodeHealth,
     Refusal, Response, ScrubCursor, ScrubPage, SettingStatus,
 };
+use blockraft_types::NodeId;
 use thiserror::Error;
 use tokio::time::timeout;
 

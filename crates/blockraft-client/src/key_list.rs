@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use blockraft_types::NodeId;
 use blockraft_protocol::client::swarm::{IpnsKey, SwarmFault};
+use blockraft_types::NodeId;
 
 use crate::swarm::SwarmError;
 

@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use blockraft_types::NodeId;
 use blockraft_protocol::client::MemberKind;
 use blockraft_protocol::client::swarm::{IpnsKey, KEYS_MAX, PrivateKey, SwarmAnswer, SwarmFault, SwarmOperation};
+use blockraft_types::NodeId;
 use futures::future::join_all;
 use tokio::time::{Instant, sleep};
 

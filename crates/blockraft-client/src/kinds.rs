@@ -167,8 +167,8 @@ error_kinds! {
 mod tests {
     use blockraft_blocks::error_kind::ErrorKind;
     use blockraft_files::{AccessError, AddError};
-    use blockraft_types::NodeId;
     use blockraft_protocol::client::{Refusal, RetryLaterReason};
+    use blockraft_types::NodeId;
 
     use super::error_kind;
     use crate::put::error::PutError;

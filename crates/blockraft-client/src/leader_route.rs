@@ -10,8 +10,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use blockraft_types::{NodeId, Term};
 use blockraft_protocol::client::NodeStatus;
+use blockraft_types::{NodeId, Term};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 

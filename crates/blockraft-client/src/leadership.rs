@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use blockraft_types::NodeId;
 use blockraft_protocol::client::{Inspection, InspectionAnswer, LeaderTransfer, TransferRefusal};
+use blockraft_types::NodeId;
 use thiserror::Error;
 use tokio::time::{Instant, sleep};
 

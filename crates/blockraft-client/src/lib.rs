@@ -138,12 +138,10 @@ mod write;
 
 pub use access::ClientAccess;
 pub use blockraft_blocks::error_kind::ErrorKind;
-#[doc(hidden)]
-pub use blockraft_protocol::health::Observations;
-#[doc(inline)]
-pub use blockraft_protocol::health::StopVerdict;
 pub use blockraft_protocol::client::ClusterTime;
-pub use blockraft_protocol::client::graph::{CollectPurpose, CollectionMode, PinExtent, PinId, PinProgress, Survey, Sweep};
+pub use blockraft_protocol::client::graph::{
+    CollectPurpose, CollectionMode, PinExtent, PinId, PinProgress, Survey, Sweep,
+};
 pub use blockraft_protocol::client::swarm::{FetchPhase, FetchStatus, IpnsKey, PrivateKey, SwarmFault};
 pub use blockraft_protocol::client::{AuditFinding, AuditScope, CatalogAlarm, CatalogAudit};
 pub use blockraft_protocol::client::{BucketMember, BucketOperation, BucketPhase, BucketStatus, BucketTraffic};
@@ -156,6 +154,10 @@ pub use blockraft_protocol::client::{LeaderTransfer, TransferRefusal};
 pub use blockraft_protocol::client::{ListedOwner, OwnRemoval, OwnerUpdate};
 pub use blockraft_protocol::client::{NodeHealth, ScrubCursor, ScrubPage, StoreHealth};
 pub use blockraft_protocol::client::{PinRow, PinRows, PinSearch};
+#[doc(hidden)]
+pub use blockraft_protocol::health::Observations;
+#[doc(inline)]
+pub use blockraft_protocol::health::StopVerdict;
 pub use bucket::BucketError;
 pub use can_stop::CanStop;
 pub use client::{Client, ConnectError};

@@ -1,7 +1,7 @@
 //! Listing blocks, page by page.
 
-use blockraft_types::NodeId;
 use blockraft_protocol::client::{Answer, BLOCKS_MAX, Consistency, Cursor, GiveUpReason, ListedBlock, Operation};
+use blockraft_types::NodeId;
 use futures::stream::{self, Stream};
 use futures::{StreamExt, TryStreamExt};
 use thiserror::Error;

@@ -1,8 +1,8 @@
 //! Changing the members of the cluster.
 
+use blockraft_protocol::client::{Answer, ChangeMembersOutcome, GiveUpReason, Operation};
 use blockraft_protocol::health::{RemovalVerdict, can_remove, furthest_applied};
 use blockraft_types::{MembershipChange, NodeId};
-use blockraft_protocol::client::{Answer, ChangeMembersOutcome, GiveUpReason, Operation};
 use thiserror::Error;
 
 use crate::client::Client;

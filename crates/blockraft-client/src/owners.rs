@@ -1,11 +1,11 @@
 //! The owners of pins. Changes of owners need the client `admin`.
 
 use blockraft_blocks::Cid;
-use blockraft_types::NodeId;
 use blockraft_protocol::client::owner::{GRANTS_MAX, OWNERS_MAX};
 use blockraft_protocol::client::{
     GraphAnswer, GraphChange, GraphOperation, ListedOwner, OwnRemoval, OwnerUpdate, UnpinNames, UnpinOptions,
 };
+use blockraft_types::NodeId;
 
 use crate::client::Client;
 use crate::pin_set::PinSet;

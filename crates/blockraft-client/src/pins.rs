@@ -2,11 +2,11 @@
 
 use blockraft_blocks::stand_in::StandIn;
 use blockraft_blocks::{Cid, Multihash};
-use blockraft_types::NodeId;
 pub use blockraft_protocol::client::PinOutcome;
 use blockraft_protocol::client::graph::{CollectPurpose, Survey, Sweep, Vertex};
 use blockraft_protocol::client::reference::NAME_BYTES_MAX;
 use blockraft_protocol::client::{Consistency, GiveUpReason, GraphAnswer, GraphChange, GraphOperation};
+use blockraft_types::NodeId;
 use futures::future::BoxFuture;
 use thiserror::Error;
 

@@ -5,12 +5,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use blockraft_blocks::{Block, Multihash};
-use blockraft_types::frames::EncodeError;
-use blockraft_transport_quic::RequestError;
-use blockraft_types::{NodeId, Position};
 use blockraft_protocol::client::{
     Answer, GiveUpReason, NodeStatus, Operation, PutOutcome, Refusal, RetryElsewhereReason, RetryLaterReason,
 };
+use blockraft_transport_quic::RequestError;
+use blockraft_types::frames::EncodeError;
+use blockraft_types::{NodeId, Position};
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, watch};

@@ -4,8 +4,8 @@ use std::future::pending;
 use std::pin::pin;
 use std::time::Duration;
 
-use blockraft_types::NodeId;
 use blockraft_protocol::client::{Inspection, InspectionAnswer, PutProgress, PutProgressRequest, UnverifiedBlock};
+use blockraft_types::NodeId;
 use futures::future::maybe_done;
 use tokio::time::{Instant, sleep, sleep_until};
 

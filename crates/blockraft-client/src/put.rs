@@ -6,6 +6,7 @@ mod settlement;
 use blockraft_blocks::limits::BLOCK_BYTES_MAX;
 use blockraft_blocks::{Block, Multihash};
 use blockraft_protocol::client::{Answer, GiveUpReason, Operation, PutOutcome};
+pub use error::PutError;
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, stream};
 use tokio::time::Instant;
@@ -19,8 +20,6 @@ use crate::progress::BUCKET_DELAY_MAX;
 use crate::put::settlement::{SETTLEMENT_TIME, Settlement};
 use crate::question::SMALL_BYTES_MAX;
 use crate::unavailable::{Trouble, Unavailable};
-
-pub use error::PutError;
 
 /// What to do when the answer to a put is lost.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

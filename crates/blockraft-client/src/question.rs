@@ -1,12 +1,12 @@
 //! Requests with the types of their answers.
 
-use blockraft_types::frames::EncodeError;
-use blockraft_types::frames::frame::Frame;
-use blockraft_types::Position;
 use blockraft_protocol::client::{
     Answer, GraphAnswer, GraphOperation, GraphRequest, GraphResponse, Operation, Refusal, Request, Response,
     UnverifiedBlock,
 };
+use blockraft_types::Position;
+use blockraft_types::frames::EncodeError;
+use blockraft_types::frames::frame::Frame;
 use bytes::Bytes;
 
 /// A request that a node answers with an `Answer`.
@@ -177,9 +177,9 @@ const ANSWER_BYTES: u64 = 8 << 20;
 #[cfg(test)]
 mod tests {
     use blockraft_blocks::{HashCode, Multihash};
+    use blockraft_protocol::client::{Answer, DeleteOutcome, Operation, Response};
     use blockraft_test_inputs::check_parser;
     use blockraft_types::Position;
-    use blockraft_protocol::client::{Answer, DeleteOutcome, Operation, Response};
     use bytes::Bytes;
 
     use super::{Question, Reply};

@@ -4,9 +4,9 @@
 
 use std::time::{Duration, UNIX_EPOCH};
 
+use blockraft_protocol::client::{Consistency, GroupStatus, MemberReport, NodeStatus};
 use blockraft_protocol::health::{ClockOffset, NoReport, Observation, Observations};
 use blockraft_types::{NodeId, Role};
-use blockraft_protocol::client::{Consistency, GroupStatus, MemberReport, NodeStatus};
 use futures::future::join_all;
 use tokio::time::timeout;
 

@@ -7,9 +7,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use blockraft_protocol::client::NodeStatus;
 use blockraft_transport::PeerAddress;
 use blockraft_types::{LogIndex, NodeId};
-use blockraft_protocol::client::NodeStatus;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 

@@ -1,8 +1,8 @@
 //! Asking for the presence and length of blocks.
 
 use blockraft_blocks::{CidTarget, Multihash};
-use blockraft_types::NodeId;
 use blockraft_protocol::client::{Answer, Consistency, GiveUpReason, Operation, Presence};
+use blockraft_types::NodeId;
 use futures::{StreamExt, stream};
 use thiserror::Error;
 

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use blockraft_transport_quic::KeyFingerprint;
-use blockraft_transport_quic::pki::authority::Validity;
-use blockraft_types::NodeId;
 use blockraft_protocol::client::{
     Answer, GiveUpReason, NodeStatus, Operation, PutTimes, PutTimesRequest, Refusal, Response,
 };
+use blockraft_transport_quic::KeyFingerprint;
+use blockraft_transport_quic::pki::authority::Validity;
+use blockraft_types::NodeId;
 use futures::future::{BoxFuture, join_all};
 use thiserror::Error;
 use tokio::time::{Instant, timeout};

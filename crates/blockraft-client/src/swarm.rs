@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use blockraft_protocol::client::swarm::{FetchStatus, SwarmAnswer, SwarmFault, SwarmOperation};
+use blockraft_protocol::client::{GiveUpReason, Response};
 use blockraft_types::frames::EncodeError;
 use blockraft_types::frames::frame::Frame;
 use blockraft_types::{NodeId, Position};
-use blockraft_protocol::client::swarm::{FetchStatus, SwarmAnswer, SwarmFault, SwarmOperation};
-use blockraft_protocol::client::{GiveUpReason, Response};
 use bytes::Bytes;
 use thiserror::Error;
 use tokio::time::Instant;

@@ -9,7 +9,13 @@ pub use blockraft_blocks::hash::UnsupportedHash;
 pub use blockraft_blocks::multihash::ParseMultihashError;
 pub use blockraft_blocks::{Block, Cid, CidTarget, Codec, HashCode, Multihash};
 pub use blockraft_files::{AccessError, BlockAccess, Keeper};
-pub use blockraft_types::frames::EncodeError;
+#[doc(hidden)]
+pub use blockraft_protocol::client::SettingStatus;
+pub use blockraft_protocol::client::graph::{Note, Vertex};
+pub use blockraft_protocol::client::{
+    Connection, DumpAnswer, DumpOperation, GiveUpReason, GroupStatus, LeaderHint, MemberKind, MemberStatus, Refusal,
+    Reserve, RetryElsewhereReason, RetryLaterReason,
+};
 #[doc(hidden)]
 pub use blockraft_protocol::health::{Names, Verdict};
 pub use blockraft_transport::PeerAddress;
@@ -21,16 +27,10 @@ pub use blockraft_transport_quic::subject::SubjectError;
 pub use blockraft_transport_quic::{
     ClientName, ConnectError as QuicConnectError, Credentials, KeyFingerprint, Refusal as QuicRefusal, Subject,
 };
+pub use blockraft_types::frames::EncodeError;
 pub use blockraft_types::id::ParseIdError;
 pub use blockraft_types::{
     ChangeRefusal, ClusterId, GroupId, ImportId, Incarnation, LogIndex, LostTail, MembershipChange, NodeId, Position,
     Role, Term,
-};
-#[doc(hidden)]
-pub use blockraft_protocol::client::SettingStatus;
-pub use blockraft_protocol::client::graph::{Note, Vertex};
-pub use blockraft_protocol::client::{
-    Connection, DumpAnswer, DumpOperation, GiveUpReason, GroupStatus, LeaderHint, MemberKind, MemberStatus, Refusal,
-    Reserve, RetryElsewhereReason, RetryLaterReason,
 };
 pub use bytes::Bytes;

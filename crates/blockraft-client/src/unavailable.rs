@@ -3,10 +3,10 @@
 use core::fmt;
 use std::sync::Arc;
 
+use blockraft_protocol::client::{Refusal, RetryLaterReason};
 use blockraft_transport::PeerAddress;
 use blockraft_transport_quic::ConnectError;
 use blockraft_types::NodeId;
-use blockraft_protocol::client::{Refusal, RetryLaterReason};
 use thiserror::Error;
 
 /// No member carried out the operation in the time allowed.

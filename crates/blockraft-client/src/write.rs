@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
-use blockraft_types::Turn;
 use blockraft_protocol::client::{Answer, GiveUpReason, Operation};
+use blockraft_types::Turn;
 use tokio::time::timeout_at;
 
 use crate::attempts::Attempts;

@@ -1,12 +1,12 @@
 //! Backups of a running cluster, and restores into a new data directory. The crate `blockraft-backup` keeps the backups.
 
-pub mod repository;
 mod denylists;
 mod left_out_keys;
 mod names;
 mod new_bucket;
 mod offline_host;
 mod packer;
+pub mod repository;
 mod restore;
 mod root;
 mod source;

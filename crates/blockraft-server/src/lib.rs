@@ -53,7 +53,6 @@
 //!
 //! [`ServerError`], whose [`kind`](ServerError::kind) says what to do next.
 
-pub mod native;
 pub mod address;
 pub mod backup;
 pub mod birth;
@@ -65,6 +64,7 @@ pub mod data_dir;
 pub mod http_tokens;
 pub mod init;
 pub mod lost_keys;
+pub mod native;
 pub mod recover;
 pub mod renewal_token;
 pub mod settings;

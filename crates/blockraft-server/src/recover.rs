@@ -9,22 +9,22 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context, anyhow, bail};
-use crate::backup::repository::{Backup, Repository, Search};
 use blockraft_blocks::BlockStore;
 use blockraft_blocks_segment::{Options as SegmentOptions, SegmentStore};
 use blockraft_catalog::Catalog;
 use blockraft_catalog::cold::Tier;
 use blockraft_catalog_rocksdb::{RocksTable, RocksTableOptions};
-use blockraft_node_core::tiering::Folder;
 use blockraft_driver::Remnant;
 use blockraft_driver::forced_recovery::Plan;
 use blockraft_log::{Cause, LogState, LogStore};
 use blockraft_log_rocksdb::{RocksLog, RocksLogConfig};
 use blockraft_node::BucketOpener;
 use blockraft_node::forced_recovery::Stopped;
+use blockraft_node_core::tiering::Folder;
 use blockraft_table::KeyRange;
 use blockraft_types::{ChainDigest, ClusterId, GroupId, Membership, NodeId, Position};
 
+use crate::backup::repository::{Backup, Repository, Search};
 use crate::bucket::opener::DefaultOpener;
 use crate::data_dir::{DataDir, ROLLBACK_VERDICT};
 use crate::file_access::is_present;

@@ -3,10 +3,10 @@
 use std::cmp::Ordering;
 use std::collections::BinaryHeap;
 
-use blockraft_types::frames::raft;
 use blockraft_node::{StartError, StopReason};
 use blockraft_transport::Bulk;
 use blockraft_types::Message;
+use blockraft_types::frames::raft;
 use bytes::Bytes;
 use xxhash_rust::xxh3::xxh3_64;
 

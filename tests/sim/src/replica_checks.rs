@@ -7,10 +7,10 @@ use blockraft_blocks::{DeleteOutcome, Multihash};
 use blockraft_catalog::cold::Phase;
 use blockraft_catalog::{AnyOutcome, CatalogState, GraphOutcome, Settled};
 use blockraft_driver::status::DriverStatus;
-use blockraft_node_core::payloads::Status;
-use blockraft_node_core::payloads::message::{self, Message};
 use blockraft_node_core::keeper::Rows;
 use blockraft_node_core::member::inline_pending::InlinePending;
+use blockraft_node_core::payloads::Status;
+use blockraft_node_core::payloads::message::{self, Message};
 use blockraft_types::{Entry, EntryKind, LogIndex, Position, Term};
 
 use crate::block_disk::BlockDisk;

@@ -52,8 +52,8 @@ mod tests {
     use std::sync::Arc;
 
     use blockraft_blocks::MemoryStore;
-    use blockraft_files::{MissingLimits, StoreAccess, import, missing};
     use blockraft_files::dag::car::CarOptions;
+    use blockraft_files::{MissingLimits, StoreAccess, import, missing};
 
     use super::{Leaves, write};
 

@@ -14,8 +14,8 @@ use std::{env, fs};
 
 use anyhow::{Context, Error, Result, bail, ensure};
 use blockraft_blocks::Codec;
-use blockraft_flatfs::Flatfs;
 use blockraft_files::dag::links::{LinksLimits, links};
+use blockraft_flatfs::Flatfs;
 use blockraft_log_file::FileLog;
 use blockraft_raft::{Network, NodeId, RaftConfig, RaftNode};
 use blockraft_raft_blocks::{BlockNode, Cid, CidBlocks, CidStore};

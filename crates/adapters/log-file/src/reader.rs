@@ -4,8 +4,8 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use blockraft_log::{ENTRY_OVERHEAD_BYTES, LogReader, ReadError};
 use blockraft_log::directory::Volume;
+use blockraft_log::{ENTRY_OVERHEAD_BYTES, LogReader, ReadError};
 use blockraft_types::{Entry, GroupId, LogIndex};
 use bytes::Bytes;
 use parking_lot::RwLock;

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
-use blockraft_log::{LogState, ReadError};
 use blockraft_log::directory::Volume;
+use blockraft_log::{LogState, ReadError};
 use blockraft_types::GroupId;
 
 use crate::error::OpenError;

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
+use blockraft_log::directory::{Directory, Engine, Urgency, Volume, Watermark, open_format, open_or_migrate};
 use blockraft_log::{
     Admission, Anchor, Batch, Cause, CompactError, CreateGroupError, LoadError, LogReader, LogState, LogStore,
     PersistError, ReadError, ResetError, WriteTotals,
 };
-use blockraft_log::directory::{Directory, Engine, Urgency, Volume, Watermark, open_format, open_or_migrate};
 use blockraft_page_cache::reconcile;
 use blockraft_types::{Entry, GroupId, HardState, LogIndex, PersistReceipt};
 

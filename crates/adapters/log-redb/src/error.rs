@@ -2,8 +2,8 @@
 
 use std::io;
 
-use blockraft_log::{Cause, Damage};
 use blockraft_log::directory::Refusal;
+use blockraft_log::{Cause, Damage};
 use thiserror::Error;
 
 /// Why a log wasn't opened.

@@ -6,11 +6,11 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use blockraft_log::directory::{self as shared, Urgency, Watermark, open_or_migrate};
 use blockraft_log::{
     Admission, Anchor, Batch, Cause, CompactError, CreateGroupError, LoadError, LogReader, LogState, LogStore,
     PersistError, ReadError, ResetError, WriteTotals,
 };
-use blockraft_log::directory::{self as shared, Urgency, Watermark, open_or_migrate};
 use blockraft_page_cache::reconcile;
 use blockraft_types::{GroupId, HardState, LogIndex, PersistReceipt};
 use redb::StorageBackend;

@@ -47,7 +47,6 @@
 //! # }
 //! ```
 
-pub mod kubo_layout;
 pub mod block;
 pub mod cid;
 pub mod convert;
@@ -57,6 +56,7 @@ pub mod hash;
 #[doc(hidden)]
 pub mod hooked;
 pub mod known_answers;
+pub mod kubo_layout;
 pub mod limits;
 pub mod memory;
 pub mod multihash;

@@ -18,18 +18,18 @@
 //! A RocksDB log also has a `FORMAT` file, so each engine refuses the others' directories. No two engines share the
 //! name of any other file.
 
-mod locked;
 mod engine;
 mod format;
+mod locked;
 mod migration;
 mod volume;
 mod watermark;
 
 #[doc(hidden)]
 pub use crate::directory::{
-    locked::{Directory, Reconcile},
     engine::Engine,
     format::{Refusal, open_format, raise_format},
+    locked::{Directory, Reconcile},
     migration::open_or_migrate,
     volume::{Volume, VolumeFile},
     watermark::{Urgency, Watermark},

@@ -59,11 +59,11 @@
 //!
 //! The state of a log is held in memory: a position per term, and the configurations in entries that are not compacted.
 
-pub mod directory;
 pub mod admission;
 pub mod batch;
 pub mod cause;
 mod chance;
+pub mod directory;
 pub mod faulty;
 pub mod memory;
 pub mod reader;

@@ -38,10 +38,10 @@
 
 extern crate alloc;
 
-pub mod frames;
 pub mod chain;
 pub mod digest;
 pub mod entry;
+pub mod frames;
 pub mod hard_state;
 pub mod id;
 pub mod import;

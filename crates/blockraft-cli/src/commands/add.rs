@@ -7,12 +7,12 @@ use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf, absolute};
 
+use blockraft_files::dag::metadata::Metadata;
 use blockraft_files::disk::{AddPathError, FileCache, ReadPathError, insert_changed, insert_path, measure};
 use blockraft_files::{
     AddedEntry, AddedTree, BlockAccess, BlockSink, EntryKind, HashOnly, TreeBuilder, TreeError, TreeOptions,
     add_file_with, write,
 };
-use blockraft_files::dag::metadata::Metadata;
 use blockraft_input::shown::escaped;
 use bytes::Bytes;
 use clap::Args;

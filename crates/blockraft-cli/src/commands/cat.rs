@@ -1,7 +1,7 @@
 //! `blockraft cat`.
 
-use blockraft_files::{cat, resolve};
 use blockraft_files::dag::path::ContentPath;
+use blockraft_files::{cat, resolve};
 use blockraft_input::shown::escaped;
 use clap::Args;
 use futures::StreamExt;

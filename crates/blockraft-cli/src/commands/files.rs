@@ -2,9 +2,9 @@
 
 use blockraft_blocks::Codec;
 use blockraft_client::ClientAccess;
-use blockraft_files::{Content, OpenError, list, open, resolve};
 use blockraft_files::dag::entry::Entry;
 use blockraft_files::dag::path::ContentPath;
+use blockraft_files::{Content, OpenError, list, open, resolve};
 use blockraft_input::shown::escaped;
 use clap::{Args, Subcommand};
 use futures::StreamExt;

@@ -9,8 +9,8 @@ use std::path::{Path, PathBuf};
 
 use blockraft_blocks::{Cid, Codec};
 use blockraft_client::{Client, Consistency, GetError};
-use blockraft_files::disk::{Download, Existing, RestoreError};
 use blockraft_files::dag::path::ContentPath;
+use blockraft_files::disk::{Download, Existing, RestoreError};
 use blockraft_input::shown::escaped;
 use clap::Args;
 use futures::StreamExt;

@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 
 use blockraft_blocks::{Cid, CidTarget};
 use blockraft_client::Client;
-use blockraft_files::{ImportError, Imported, MissingError, MissingLimits, import, missing};
 use blockraft_files::dag::car::{CarError, CarOptions, CarProblem};
 use blockraft_files::dag::links::LinksLimits;
+use blockraft_files::{ImportError, Imported, MissingError, MissingLimits, import, missing};
 use blockraft_input::shown::escaped;
 use clap::{ArgGroup, Args};
 use serde_json::json;

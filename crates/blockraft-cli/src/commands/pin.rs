@@ -14,8 +14,8 @@ use blockraft_client::{
     Client, CoveringPin, GraphError, NamedPin, PinEdit, PinExtent, PinOptions, PinOutcome, PinSet, UnpinExtents,
     UnpinOptions,
 };
-use blockraft_files::{Keeping, resolve};
 use blockraft_files::dag::path::ContentPath;
+use blockraft_files::{Keeping, resolve};
 use blockraft_input::shown::escaped;
 use blockraft_protocol::client::PinSearch;
 use blockraft_protocol::client::swarm::ORIGINS_MAX;

@@ -9,13 +9,16 @@ use std::time::UNIX_EPOCH;
 
 use blockraft_client::unavailable::{MemberTrouble, Trouble};
 use blockraft_client::{Member, NodeHealth, NodeStatus, PutTimes, StatusError};
+use blockraft_protocol::client::{Connection, GroupStatus, Reserve};
 use blockraft_protocol::health::{Names, Observations, State, Verdict, catalog_fault, catch_up};
 use blockraft_server::certificates::WARNING_DAYS;
 use blockraft_types::{LogIndex, LostTail, NodeId};
-use blockraft_protocol::client::{Connection, GroupStatus, Reserve};
 use clap::Args;
 use serde_json::{Value, json};
 
+use self::asked::{Asked, Heard, ask, group};
+use self::table::Table;
+use self::wait::until_ready;
 use crate::commands::bucket::report;
 use crate::commands::pin::expiry;
 use crate::connection::ConnectionArguments;
@@ -26,10 +29,6 @@ use crate::span;
 use crate::stage_times;
 use crate::typed;
 use crate::validity;
-
-use self::asked::{Asked, Heard, ask, group};
-use self::table::Table;
-use self::wait::until_ready;
 
 /// Show whether the cluster is healthy, and the state of each node.
 #[derive(Debug, Args)]

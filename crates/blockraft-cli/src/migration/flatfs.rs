@@ -6,11 +6,11 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use blockraft_blocks::{Block, Cid, Multihash};
-use blockraft_client::PinOptions;
 use blockraft_blocks::kubo_layout::entries::{Entries, Entry};
 use blockraft_blocks::kubo_layout::names::{SHARDING, decode_key};
 use blockraft_blocks::kubo_layout::sharding;
+use blockraft_blocks::{Block, Cid, Multihash};
+use blockraft_client::PinOptions;
 use blockraft_input::shown::escaped;
 use serde_json::json;
 

@@ -2,11 +2,11 @@
 
 use blockraft_blocks::{Block, HashCode};
 use blockraft_client::ClientConfig;
-use blockraft_transport_quic::ClientConnection;
-use blockraft_types::Position;
 use blockraft_protocol::client::{
     Answer, Operation, PutOutcome, PutTimes, PutTimesRequest, Request, Response, UnverifiedBlock,
 };
+use blockraft_transport_quic::ClientConnection;
+use blockraft_types::Position;
 use bytes::Bytes;
 
 use crate::trio::Trio;

@@ -200,7 +200,8 @@ fn a_restore_to_a_time_warns_of_states_from_the_future() {
     let warns = || restore(&node, "safe", &["--at", "2001-01-01"]).stderr.contains("dated in the future");
     assert!(!warns());
     let manifests = node.folder().join("safe/manifests");
-    let mut ahead = blockraft_server::backup::repository::Backup::decode(&id, &fs::read(manifests.join(&id)).unwrap()).unwrap();
+    let mut ahead =
+        blockraft_server::backup::repository::Backup::decode(&id, &fs::read(manifests.join(&id)).unwrap()).unwrap();
     (ahead.id, ahead.time) = ("30000101T000000Z-00000000".to_owned(), 32_503_680_000);
     fs::write(manifests.join(&ahead.id), ahead.encode()).unwrap();
     assert!(warns());
@@ -243,7 +244,10 @@ fn states(node: &LoneNode, target: &str) -> States {
     let manifests = ["manifests", "points"].map(|directory| objects(&node.folder().join(target).join(directory)));
     let state = |path: &PathBuf| {
         let id = path.file_name().unwrap().to_str().unwrap();
-        (id.to_owned(), blockraft_server::backup::repository::Backup::decode(id, &fs::read(path).unwrap()).unwrap().blocks)
+        (
+            id.to_owned(),
+            blockraft_server::backup::repository::Backup::decode(id, &fs::read(path).unwrap()).unwrap().blocks,
+        )
     };
     manifests.iter().flatten().map(state).collect()
 }

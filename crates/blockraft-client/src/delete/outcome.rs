@@ -1,7 +1,7 @@
 //! The outcomes of a delete.
 
-use blockraft_types::NodeId;
 use blockraft_protocol::client::GiveUpReason;
+use blockraft_types::NodeId;
 use thiserror::Error;
 
 use crate::unavailable::Unavailable;

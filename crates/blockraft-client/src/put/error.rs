@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
-use blockraft_types::frames::EncodeError;
-use blockraft_types::NodeId;
 use blockraft_protocol::client::GiveUpReason;
+use blockraft_types::NodeId;
+use blockraft_types::frames::EncodeError;
 use thiserror::Error;
 
 use crate::unavailable::Unavailable;

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use blockraft_blocks::{Block, HashCode, Multihash};
-use blockraft_types::{NodeId, Turn};
 use blockraft_protocol::client::{Answer, GiveUpReason, Operation, PutOutcome};
+use blockraft_types::{NodeId, Turn};
 use futures::future::join_all;
 use tokio::time::{Instant, timeout};
 

@@ -1,7 +1,7 @@
 //! Requests about the bucket at old, slow and undecided nodes.
 
-use blockraft_types::NodeId;
 use blockraft_protocol::client::{BucketAnswer, BucketOperation};
+use blockraft_types::NodeId;
 
 use crate::bucket::BucketError;
 use crate::config::ClientOptions;

@@ -1,8 +1,8 @@
 use std::time::Duration;
 
 use blockraft_blocks::{Block, HashCode};
-use blockraft_types::NodeId;
 use blockraft_protocol::client::{Consistency, GiveUpReason, Refusal, RetryElsewhereReason, RetryLaterReason};
+use blockraft_types::NodeId;
 use tokio::time::{Instant, advance};
 
 use crate::put::{OnUnknown, PutError};

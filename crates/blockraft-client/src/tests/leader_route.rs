@@ -5,10 +5,10 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use blockraft_blocks::{Block, HashCode};
-use blockraft_types::{NodeId, Term};
 use blockraft_protocol::client::{
     Answer, Consistency, Operation, PutOutcome, Refusal, Request, Response, RetryLaterReason,
 };
+use blockraft_types::{NodeId, Term};
 use futures::future::join_all;
 use tokio::task::yield_now;
 use tokio::time::{Instant, advance};

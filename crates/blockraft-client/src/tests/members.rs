@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use blockraft_types::{MembershipChange, NodeId};
 use blockraft_protocol::client::{Answer, ChangeMembersOutcome, Operation, Request};
+use blockraft_types::{MembershipChange, NodeId};
 use tokio::task::yield_now;
 use tokio::time::advance;
 

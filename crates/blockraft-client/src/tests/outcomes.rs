@@ -2,9 +2,9 @@ use std::time::Duration;
 
 use blockraft_blocks::limits::BLOCK_BYTES_MAX;
 use blockraft_blocks::{Block, Cid, HashCode};
+use blockraft_protocol::client::{Answer, GiveUpReason, Operation, PutOutcome, Refusal, Request, RetryLaterReason};
 use blockraft_types::session::UNANSWERED_MAX;
 use blockraft_types::{NodeId, Turn};
-use blockraft_protocol::client::{Answer, GiveUpReason, Operation, PutOutcome, Refusal, Request, RetryLaterReason};
 use tokio::time::{Instant, timeout};
 
 use crate::config::ClientOptions;

@@ -2,12 +2,12 @@ use std::net::UdpSocket;
 use std::sync::Arc;
 use std::time::Duration;
 
+use blockraft_protocol::client::{Answer, Consistency, Request, Response};
 use blockraft_transport::{PeerAddress, Transport};
 use blockraft_transport_quic::{
     AdmitAll, Authority, ClientListener, QuicConfig, QuicLimits, QuicTransport, ResetKey, Subject,
 };
 use blockraft_types::{BootNonce, ClusterId, Incarnation, NodeId};
-use blockraft_protocol::client::{Answer, Consistency, Request, Response};
 use tokio::time::{Instant, sleep};
 
 use crate::client::{Client, ConnectError};

@@ -40,8 +40,9 @@ async fn an_unreadable_copy_is_asked_for_elsewhere_and_the_others_are_kept() {
     let mut all = honest(1, &blocks);
     let partly = move |request: &Request| {
         let reply = all(request);
-        let Reply::Answer(blockraft_protocol::client::Response::Answered { answer: Answer::Get { mut blocks }, .. }) =
-            reply
+        let Reply::Answer(blockraft_protocol::client::Response::Answered {
+            answer: Answer::Get { mut blocks }, ..
+        }) = reply
         else {
             panic!("only gets are expected")
         };
@@ -63,8 +64,9 @@ async fn an_unreadable_copy_is_asked_for_elsewhere_and_the_others_are_kept() {
 fn terse(blocks: &[Block]) -> impl FnMut(&Request) -> Reply + Send + 'static + use<> {
     let mut all = honest(1, blocks);
     move |request| {
-        let Reply::Answer(blockraft_protocol::client::Response::Answered { answer: Answer::Get { mut blocks }, .. }) =
-            all(request)
+        let Reply::Answer(blockraft_protocol::client::Response::Answered {
+            answer: Answer::Get { mut blocks }, ..
+        }) = all(request)
         else {
             panic!("only gets are expected")
         };

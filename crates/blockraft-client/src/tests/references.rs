@@ -1,9 +1,9 @@
 //! Requests that a node doesn't know, and names over the limit.
 
 use blockraft_blocks::Codec;
-use blockraft_types::NodeId;
 use blockraft_protocol::client::reference::NAME_BYTES_MAX;
 use blockraft_protocol::client::{BucketOperation, Consistency, ReferenceChange};
+use blockraft_types::NodeId;
 
 use super::scripted::{Cluster, block, honest};
 use crate::pins::GraphError;

@@ -11,14 +11,14 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, HashCode};
-use blockraft_transport_quic::{ConnectError, RequestError};
-use blockraft_types::{ClusterId, GroupId, Incarnation, LogIndex, NodeId, Position, Role, SessionId, Term};
 use blockraft_protocol::client::swarm::{SwarmAnswer, SwarmOperation};
 use blockraft_protocol::client::{
     Answer, BucketAnswer, BucketOperation, BucketStatus, Connection, Found, GiveUpReason, GraphRequest, GroupStatus,
     Inspection, InspectionAnswer, MemberKind, MemberStatus, NodeStatus, Operation, PutOutcome, PutProgress,
     PutProgressRequest, Refusal, Request, Response,
 };
+use blockraft_transport_quic::{ConnectError, RequestError};
+use blockraft_types::{ClusterId, GroupId, Incarnation, LogIndex, NodeId, Position, Role, SessionId, Term};
 use bytes::Bytes;
 use tokio::time::{Instant, sleep};
 

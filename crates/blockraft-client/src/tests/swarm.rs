@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use blockraft_types::{LogIndex, NodeId};
 use blockraft_protocol::client::graph::PinId;
 use blockraft_protocol::client::swarm::{
     FetchPhase, FetchStatus, IpnsKey, KEYS_MAX, PrivateKey, SwarmAnswer, SwarmFault, SwarmOperation,
 };
 use blockraft_protocol::client::{PinOptions, Request};
+use blockraft_types::{LogIndex, NodeId};
 use tokio::time::Instant;
 
 use crate::key_set::{KeySet, RecordTimes};

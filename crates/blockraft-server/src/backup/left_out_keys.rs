@@ -1,8 +1,9 @@
 //! The cluster's record that its last backup left keys out: a reference with their number, which exists only then.
 
-use crate::backup::repository::Backup;
 use blockraft_catalog::{Reserved, Target};
 use blockraft_client::{Client, Consistency, GraphError, ReferenceChange};
+
+use crate::backup::repository::Backup;
 
 /// Whether the last backup left out IPNS or peer keys, as far as the responding member knows.
 ///

@@ -8,12 +8,12 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, ensure};
-use crate::backup::repository::SwarmKey;
 use blockraft_catalog::{Catalog, ReferenceChange, Reserved, Table, Target};
 use blockraft_client::SELF_KEY;
 use blockraft_log::Anchor;
 use blockraft_transport_quic::pki::files::write_secret;
 
+use crate::backup::repository::SwarmKey;
 use crate::data_dir::SWARM_FOLDER;
 use crate::expiry_pause::reference_entry;
 
@@ -99,11 +99,11 @@ const PAGE: usize = 100;
 mod tests {
     use std::time::Duration;
 
-    use crate::backup::repository::SwarmKey;
     use blockraft_catalog::Target;
     use blockraft_types::NodeId;
 
     use super::{by_file_name, raised};
+    use crate::backup::repository::SwarmKey;
 
     #[test]
     fn every_key_gets_one_file_and_the_first_member_keeps_its_peer_id() {

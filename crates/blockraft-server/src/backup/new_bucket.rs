@@ -5,18 +5,18 @@ use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::{Context, ensure};
-use crate::backup::repository::{Backup, Lack, OnLack, Patience, Repository};
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::cold::{Amount, Backfill, ColdChange, ColdCommand, Epoch, Offsets, Stamp, Tier};
 use blockraft_catalog::{ClusterVersion, Label, Names, RequestCommand};
-use blockraft_node_core::tiering::{ColdError, Folder, Hearing, Host, Uploader, inherit};
 use blockraft_node::BucketOpener;
+use blockraft_node_core::tiering::{ColdError, Folder, Hearing, Host, Uploader, inherit};
 use blockraft_objects::ObjectStore;
 use blockraft_types::ClusterId;
 use futures::FutureExt;
 
 use crate::backup::offline_host::{OfflineHost, RestoredCatalog};
 use crate::backup::packer::Packer;
+use crate::backup::repository::{Backup, Lack, OnLack, Patience, Repository};
 use crate::backup::unfinished::Unfinished;
 
 /// The folder that a restored cluster takes from its original, with all packs.

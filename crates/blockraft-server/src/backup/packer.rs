@@ -5,8 +5,8 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Multihash, PutOutcome};
 use blockraft_catalog::cold::{Amount, Tier};
-use blockraft_node_core::tiering::{ColdError, Host, Uploader};
 use blockraft_files::{AccessError, BlockAccess};
+use blockraft_node_core::tiering::{ColdError, Host, Uploader};
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 

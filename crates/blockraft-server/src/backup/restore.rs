@@ -10,7 +10,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context, ensure};
-use crate::backup::repository::{ANCESTOR_REFERENCES, Backup, FORMATION_REFERENCE, Lack, OnLack, Repository};
 use blockraft_blocks::BlockStore;
 use blockraft_blocks_segment::{Options as SegmentOptions, SegmentStore};
 use blockraft_catalog::dump::DumpImporter;
@@ -30,6 +29,7 @@ use crate::address::{ip_of, listening_for};
 use crate::backup::denylists;
 use crate::backup::new_bucket::{NewBucket, Takeover};
 use crate::backup::offline_host::RestoredCatalog;
+use crate::backup::repository::{ANCESTOR_REFERENCES, Backup, FORMATION_REFERENCE, Lack, OnLack, Repository};
 use crate::backup::{left_out_keys, names, unfinished};
 use crate::bucket::opener::DefaultOpener;
 use crate::data_dir::{DataDirError, NodeFile, SWARM_FOLDER, UNFINISHED_RESTORE, UNFORMED_RESTORE, make_new};

@@ -3,21 +3,22 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, UNIX_EPOCH};
 
-use crate::backup::repository::{Backup, BackupError, Repository};
 use blockraft_blocks::limits::BLOCK_BYTES_MAX;
 use blockraft_blocks::{Cid, Codec};
 use blockraft_catalog::dump::DumpedPin;
 use blockraft_catalog::record::DecodeRecordError;
 use blockraft_catalog::{Owner, PinMode, PinRoot};
 use blockraft_client::{Client, ClusterTime, GraphError, PinExtent, PinOptions, PinOutcome, PinRow, PinSearch, PinSet};
+use blockraft_files::dag::car::CarOptions;
 use blockraft_files::{
     BlockRecord, ExportError, ImportError, Keeping, Progress, Written, export, export_large, import,
 };
-use blockraft_files::dag::car::CarOptions;
 use blockraft_node::ORDER_NOTE;
 use blockraft_node::swarm::SHARED_PREFIX;
 use futures::TryStreamExt;
 use thiserror::Error;
+
+use crate::backup::repository::{Backup, BackupError, Repository};
 
 /// The restore of one root: [`plan`](Self::plan) finds the pins, and [`run`](Self::run) copies the blocks and pins them.
 ///

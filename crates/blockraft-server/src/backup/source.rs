@@ -2,18 +2,18 @@
 
 use anyhow::Context;
 use async_trait::async_trait;
-use crate::backup::repository::{Backup, Cause, FORMATION_REFERENCE, Source, SourcePage, SwarmKey};
 use blockraft_blocks::{Block, Cid, Codec, Multihash};
 use blockraft_catalog::Target;
 use blockraft_catalog::dump::LAST_BACKUP;
 use blockraft_client::status::furthest;
 use blockraft_client::{Client, Consistency, GraphError, ReferenceChange};
-use blockraft_types::{ClusterId, NodeId};
 use blockraft_protocol::client::{DumpAnswer, DumpOperation};
+use blockraft_types::{ClusterId, NodeId};
 use bytes::Bytes;
 use tokio::task::spawn_blocking;
 
 use crate::backup::left_out_keys;
+use crate::backup::repository::{Backup, Cause, FORMATION_REFERENCE, Source, SourcePage, SwarmKey};
 
 /// A cluster as the [`Source`] of backups.
 #[derive(Debug)]

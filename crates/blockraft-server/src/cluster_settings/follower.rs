@@ -13,8 +13,8 @@ use blockraft_catalog::settings_records::{Head, SHORT_VALUE_BYTES_MAX, Stored, V
 use blockraft_http::{ActiveDenylist, Hosts};
 use blockraft_node::settings_gate::{SETTINGS, SettingsWatch};
 use blockraft_node::{ColdPolicy, Consistency, Node, ReadError};
-use blockraft_types::LogIndex;
 use blockraft_protocol::client::SettingStatus;
+use blockraft_types::LogIndex;
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::task::{spawn_blocking, yield_now};
 use tokio::time::{Instant, timeout};

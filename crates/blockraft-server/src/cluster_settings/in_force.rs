@@ -3,8 +3,8 @@
 use core::time::Duration;
 
 use blockraft_client::Client;
-use blockraft_types::NodeId;
 use blockraft_protocol::client::SettingStatus;
+use blockraft_types::NodeId;
 use futures::future::join_all;
 use tokio::time::{Instant, sleep};
 

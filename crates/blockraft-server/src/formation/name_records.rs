@@ -8,8 +8,8 @@ use std::path::PathBuf;
 
 use blockraft_catalog::{Reserved, Target};
 use blockraft_client::Client;
-use blockraft_protocol::health::Names;
 use blockraft_node::{Consistency, Node};
+use blockraft_protocol::health::Names;
 use blockraft_types::{Membership, NodeId};
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;

@@ -9,12 +9,12 @@ use std::path::PathBuf;
 
 use blockraft_client::ClientConfig;
 use blockraft_driver::forced_recovery::TERMS_AHEAD;
-use blockraft_protocol::health::Observations;
 use blockraft_node::Node;
+use blockraft_protocol::client::{Inspection, InspectionAnswer, MemberReport};
+use blockraft_protocol::health::Observations;
 use blockraft_transport::PeerAddress;
 use blockraft_transport_quic::{ClientConnection, Credentials};
 use blockraft_types::NodeId;
-use blockraft_protocol::client::{Inspection, InspectionAnswer, MemberReport};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use tokio::task::spawn_blocking;
@@ -155,8 +155,8 @@ const MEMBERS_INTERVAL: Duration = Duration::from_secs(5);
 
 #[cfg(test)]
 mod tests {
-    use blockraft_types::{ClusterId, GroupId, Incarnation, LogIndex, NodeId, Position, Role, Term};
     use blockraft_protocol::client::{Connection, GroupStatus, MemberKind, MemberReport, MemberStatus, NodeStatus};
+    use blockraft_types::{ClusterId, GroupId, Incarnation, LogIndex, NodeId, Position, Role, Term};
 
     use super::{TERMS_AHEAD, supersedes};
 

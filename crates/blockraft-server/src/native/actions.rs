@@ -7,13 +7,13 @@ use blockraft_blocks::{Cid, Multihash};
 use blockraft_catalog::settings_records::DENYLIST_PIN;
 use blockraft_catalog::{Reserved, Target};
 use blockraft_node::settings_gate::{Head, SETTINGS};
-use blockraft_types::{MembershipChange, NodeId};
 use blockraft_protocol::client::graph::CollectPurpose;
 use blockraft_protocol::client::swarm::SwarmOperation;
 use blockraft_protocol::client::{
     AnyRequest, AuditScope, BucketOperation, DumpOperation, GraphChange, GraphOperation, Inspection, Operation,
     OwnerUpdate, PinEdit, PinTerms, ReferenceChange, UnpinNames, UnverifiedBlock,
 };
+use blockraft_types::{MembershipChange, NodeId};
 
 /// A request as the logs describe it.
 pub(crate) struct Action<'a>(pub(crate) &'static str, pub(crate) Audited, pub(crate) Object<'a>);

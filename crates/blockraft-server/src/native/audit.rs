@@ -2,13 +2,13 @@
 
 use blockraft_blocks::{Cid, Codec, Multihash};
 use blockraft_node::request_record::{Log, RequestRecord};
-use blockraft_transport_quic::ClientName;
-use blockraft_types::MembershipChange;
 use blockraft_protocol::client::swarm::{SwarmAnswer, SwarmFault};
 use blockraft_protocol::client::{
     Answer, AnyRequest, AuditScope, BucketAnswer, ChangeMembersOutcome, DeleteOutcome, GraphAnswer, GraphResponse,
     InspectionAnswer, LeaderTransfer, Refusal, Response, TransferRefusal,
 };
+use blockraft_transport_quic::ClientName;
+use blockraft_types::MembershipChange;
 use bytes::Bytes;
 
 use crate::native::actions::{Action, Audited, Object};

@@ -1,9 +1,11 @@
 //! Requests about the cluster's bucket.
 
-use blockraft_types::frames::frame::{EncodeError, Frame};
 use blockraft_node::BucketError;
+use blockraft_protocol::client::{
+    BucketAnswer, BucketOperation, GiveUpReason, Refusal, Response, RetryElsewhereReason,
+};
 use blockraft_transport_quic::ClientName;
-use blockraft_protocol::client::{BucketAnswer, BucketOperation, GiveUpReason, Refusal, Response, RetryElsewhereReason};
+use blockraft_types::frames::frame::{EncodeError, Frame};
 
 use crate::native::operations::{ADMINISTRATOR, elsewhere};
 use crate::native::served::Served;

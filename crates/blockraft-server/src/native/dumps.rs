@@ -1,8 +1,8 @@
 //! Requests of backups.
 
-use blockraft_types::frames::frame::{EncodeError, Frame};
-use blockraft_transport_quic::ClientName;
 use blockraft_protocol::client::{DUMP_BYTES_MAX, DumpOperation, GiveUpReason, Refusal, Response, RetryLaterReason};
+use blockraft_transport_quic::ClientName;
+use blockraft_types::frames::frame::{EncodeError, Frame};
 
 use crate::native::answer_room::Share;
 use crate::native::operations::{ADMINISTRATOR, unread};

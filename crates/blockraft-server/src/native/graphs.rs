@@ -3,10 +3,10 @@
 use blockraft_blocks::Multihash;
 use blockraft_catalog::PinRoot;
 use blockraft_node::{CollectError, Consistency as NodeConsistency, ImportError};
-use blockraft_transport_quic::ClientName;
-use blockraft_types::{ImportId, Position, Turn};
 use blockraft_protocol::client::graph::{CollectPurpose, CollectionMode, GraphAnswer, GraphOperation, Survey};
 use blockraft_protocol::client::{GiveUpReason, GraphChange, GraphRequest, GraphResponse, Refusal};
+use blockraft_transport_quic::ClientName;
+use blockraft_types::{ImportId, Position, Turn};
 
 use crate::native::actions;
 use crate::native::lifetimes;

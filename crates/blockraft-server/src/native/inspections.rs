@@ -1,9 +1,11 @@
 //! Requests that only this node can answer: about its storage, and for a leadership transfer.
 
-use blockraft_types::frames::frame::{EncodeError, Frame};
 use blockraft_node::{CatalogAudit, Node, ReadError};
+use blockraft_protocol::client::{
+    GiveUpReason, Inspection, InspectionAnswer, Refusal, Response, ScrubCursor, ScrubPage,
+};
 use blockraft_transport_quic::ClientName;
-use blockraft_protocol::client::{GiveUpReason, Inspection, InspectionAnswer, Refusal, Response, ScrubCursor, ScrubPage};
+use blockraft_types::frames::frame::{EncodeError, Frame};
 
 use crate::native::operations::ADMINISTRATOR;
 use crate::native::served::Served;

@@ -2,9 +2,9 @@
 
 use blockraft_blocks::Cid;
 use blockraft_node::PinError;
-use blockraft_types::Turn;
 use blockraft_protocol::client::reference::KeptVersions;
 use blockraft_protocol::client::{GraphAnswer, PinEdit, PinOptions, PinTerms};
+use blockraft_types::Turn;
 
 use crate::native::operations::unread;
 use crate::native::owners::{over_quota, pin_set};

@@ -7,13 +7,13 @@ use blockraft_node::{
     Answer as NodeAnswer, Consistency as NodeConsistency, MembersError, MembersObstacle, MembersOutcome, Obstacle,
     Outcome, ReadError, WriteError, Written,
 };
-use blockraft_transport_quic::ClientName;
-use blockraft_types::{Position, Turn};
 use blockraft_protocol::client::{
     Answer, ChangeMembersOutcome, Consistency, Cursor, DeleteOutcome, Found, GiveUpReason, LeaderHint, ListedBlock,
     Operation, Presence, PutOutcome, Refusal, Request, Response, RetryElsewhereReason, RetryLaterReason,
     UnverifiedBlock,
 };
+use blockraft_transport_quic::ClientName;
+use blockraft_types::{Position, Turn};
 use futures::FutureExt;
 use futures::future::try_join;
 use tracing::warn;

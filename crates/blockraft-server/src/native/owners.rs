@@ -3,9 +3,9 @@
 use blockraft_blocks::Cid;
 use blockraft_catalog::{Label, PinRoot};
 use blockraft_node::{Consistency, Owner, OwnerError, OwnerUpdate, PinError, PinOptions, PinSet, UnpinOptions};
-use blockraft_types::Turn;
 use blockraft_protocol::client::owner::{self as wire, OWNERS_MAX};
 use blockraft_protocol::client::{GraphAnswer, ListedOwner, PinTerms};
+use blockraft_types::Turn;
 
 use crate::native::operations::unread;
 use crate::native::pinning::{Done, added, refused, undone};

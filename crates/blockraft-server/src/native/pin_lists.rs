@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use blockraft_blocks::Multihash;
 use blockraft_catalog as catalog;
 use blockraft_node::{Consistency, Covering, PinInfo};
-use blockraft_types::Position;
 use blockraft_protocol::client::graph::{CoveringPin, NAMED_PINS_MAX, NamedPin, Note, PINS_MAX, Pin, PinId};
 use blockraft_protocol::client::{GiveUpReason, GraphAnswer, PinRows, PinSearch, Refusal};
+use blockraft_types::Position;
 
 use crate::native::operations::unread;
 use crate::native::owners::pin_set;

@@ -4,9 +4,9 @@ use core::error::Error;
 
 use blockraft_catalog::{self as catalog, PinRoot};
 use blockraft_node::{Outcome, PinError, PinOptions, Pinning, UnpinOptions, WriteError};
-use blockraft_types::{Position, Turn};
 use blockraft_protocol::client::graph::{MISSING_MAX, REASON_BYTES_MAX, Vertex};
 use blockraft_protocol::client::{GraphAnswer, Refusal};
+use blockraft_types::{Position, Turn};
 
 use crate::native::operations::{unread, unwritten};
 use crate::native::served::Served;

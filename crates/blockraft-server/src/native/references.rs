@@ -3,9 +3,9 @@
 use blockraft_catalog as catalog;
 use blockraft_catalog::{Label, Reserved, Target};
 use blockraft_node::{PublishError, ReferenceError};
-use blockraft_types::{ImportId, Position, Turn};
 use blockraft_protocol::client::reference::{ListedReference, REFERENCES_MAX, Reference, ReferenceChange, Setting};
 use blockraft_protocol::client::{Consistency, GiveUpReason, GraphAnswer, Refusal};
+use blockraft_types::{ImportId, Position, Turn};
 
 use crate::native::operations::{at, unread};
 use crate::native::pinning::{Done, undone};

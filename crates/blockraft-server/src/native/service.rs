@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use blockraft_types::frames::frame::{DecodeError, EncodeError, Frame};
 use blockraft_node::Node;
-use blockraft_transport_quic::{ClientListener, ClientName, ClientRequest};
 use blockraft_protocol::client::{AnyRequest, GiveUpReason, PutProgress, Refusal, Response};
+use blockraft_transport_quic::{ClientListener, ClientName, ClientRequest};
+use blockraft_types::frames::frame::{DecodeError, EncodeError, Frame};
 use bytes::Bytes;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;

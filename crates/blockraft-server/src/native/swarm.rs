@@ -5,15 +5,15 @@ use std::sync::Arc;
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::PinId;
-use blockraft_types::frames::frame::{EncodeError, Frame};
 use blockraft_node::swarm::{FetchError, FetchRequest, Publishing, Swarm, SwarmError, SwarmErrorKind, SwarmKey};
 use blockraft_node::{Consistency, PinError, PinInfo, PinOptions, PinState, ReadError, WriteError};
-use blockraft_transport_quic::ClientName;
-use blockraft_types::Position;
 use blockraft_protocol::client::swarm::{
     ASKED_MAX, FetchPhase, FetchStatus, IpnsKey, KEYS_MAX, PrivateKey, SwarmAnswer, SwarmFault, SwarmOperation,
 };
 use blockraft_protocol::client::{GiveUpReason, PinTerms, Refusal, Response};
+use blockraft_transport_quic::ClientName;
+use blockraft_types::Position;
+use blockraft_types::frames::frame::{EncodeError, Frame};
 
 use crate::native::actions;
 use crate::native::operations::{ADMINISTRATOR, unread, unwritten};

@@ -21,14 +21,14 @@ use blockraft_blocks::{Block, BlockLimits, HashCode, MemoryStore, Multihash};
 use blockraft_catalog::MemoryTable;
 use blockraft_log::MemoryDisk;
 use blockraft_node::{Identity, Node, NodeConfig, Parts};
-use blockraft_transport::limits::BULK_HEADER_BYTES_MAX;
-use blockraft_transport::{Network, Peer, Transport};
-use blockraft_transport_quic::ClientName;
-use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId, Position};
 use blockraft_protocol::client::{
     Answer, Consistency, Found, GiveUpReason, GroupStatus, Operation, Presence, PutOutcome, PutProgress,
     PutProgressRequest, Refusal, Request, Reserve, Response,
 };
+use blockraft_transport::limits::BULK_HEADER_BYTES_MAX;
+use blockraft_transport::{Network, Peer, Transport};
+use blockraft_transport_quic::ClientName;
+use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId, Position};
 use bytes::Bytes;
 use futures::future::join_all;
 use tokio::time::timeout;

@@ -13,8 +13,8 @@ use blockraft_driver::restore::RestoreFailure;
 use blockraft_input::shell::ShellCommand;
 use blockraft_log::{LogState, LogStore};
 use blockraft_log_rocksdb::{RocksLog, RocksLogConfig};
-use blockraft_node_core::member::lost_tail;
 use blockraft_node::NodeConfig;
+use blockraft_node_core::member::lost_tail;
 use blockraft_table_rocksdb::{Health, WatchedTable};
 use tracing::warn;
 

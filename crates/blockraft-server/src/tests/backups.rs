@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use crate::backup::repository::{Cause, FORMATION_REFERENCE, Repository, Source, SourcePage};
 use blockraft_blocks::{Block, HashCode, Multihash};
 use blockraft_catalog::Target;
 use blockraft_client::{Client, ClientConfig, ReferenceChange};
@@ -17,6 +16,7 @@ use futures::future::join_all;
 use tokio::time::{Instant, interval};
 
 use crate::Server;
+use crate::backup::repository::{Cause, FORMATION_REFERENCE, Repository, Source, SourcePage};
 use crate::backup::{ClusterSource, RestoreOptions, restore};
 use crate::init::{self, InitOptions};
 use crate::location::lasting_address;

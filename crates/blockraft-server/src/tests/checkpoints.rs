@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use crate::backup::repository::{Depth, OnLack, Repository};
 use blockraft_blocks::{Block, Cid, HashCode};
 use blockraft_blocks_segment::{Options, SegmentStore};
 use blockraft_catalog::{Label, ReferenceChange, Target};
@@ -19,6 +18,7 @@ use tempfile::TempDir;
 
 use super::buckets::{assert_has, attach, blocks, builder, checkpoint, hurry, put};
 use super::stored_cluster::{files, stop, until};
+use crate::backup::repository::{Depth, OnLack, Repository};
 use crate::backup::{RestoreOptions, Restored, Takeover, restore, s3_opener};
 use crate::blocks::BlockStore;
 use crate::location::lasting_address;

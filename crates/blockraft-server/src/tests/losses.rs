@@ -7,7 +7,6 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::backup::repository::{BackupError, Created, Depth, OnLack, Repository};
 use blockraft_client::{Client, ClientConfig};
 use blockraft_objects::MemoryObjects;
 use blockraft_objects_s3::{S3Settings, Target};
@@ -19,6 +18,7 @@ use super::settle::WATCHDOG;
 use super::stored_cluster::{files, stop, until};
 use crate::Server;
 use crate::backup::ClusterSource;
+use crate::backup::repository::{BackupError, Created, Depth, OnLack, Repository};
 use crate::init::{self, InitOptions};
 use crate::location::lasting_address;
 use crate::recover::{further_checkpoint, survey};

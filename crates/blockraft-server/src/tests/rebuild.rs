@@ -7,10 +7,10 @@ use std::path::Path;
 
 use blockraft_blocks::{Block, HashCode};
 use blockraft_catalog_rocksdb::{RocksTable, RocksTableOptions};
-use blockraft_node_core::payloads::status::SweepStatus;
 use blockraft_log::LogStore;
 use blockraft_log_rocksdb::RocksLog;
 use blockraft_node::{Consistency, NewMember};
+use blockraft_node_core::payloads::status::SweepStatus;
 use blockraft_transport_quic::{Authority, Subject};
 use blockraft_types::{GroupId, Incarnation, NodeId};
 use futures::future::join_all;

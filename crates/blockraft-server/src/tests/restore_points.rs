@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::backup::repository::{Backup, BackupError, Depth, Repository};
 use blockraft_node::{AuditScope, BucketOperation, ColdPolicy};
 use blockraft_objects_s3::{S3Settings, Target};
 use futures::future::join_all;
@@ -14,6 +13,7 @@ use tokio::time::timeout;
 use super::buckets::{assert_has, attach, blocks, builder, checkpoint, hurry, put};
 use super::stored_cluster::{StoredCluster, files, stop, until};
 use crate::Server;
+use crate::backup::repository::{Backup, BackupError, Depth, Repository};
 use crate::backup::{RestoreOptions, Takeover, restore};
 use crate::location::lasting_address;
 use crate::tests::settle::WATCHDOG;

@@ -8,16 +8,15 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::backup::repository::Repository;
 use blockraft_blocks::hooked::Hooked;
 use blockraft_blocks::{Block, BlockStore, HashCode, MemoryStore};
 use blockraft_catalog::MemoryTable;
-use blockraft_node_core::payloads::status::SweepStatus;
 use blockraft_http::{HttpConfig, Server};
 use blockraft_log::MemoryDisk;
 use blockraft_node::{
     BucketOpener, BucketOperation, ColdPolicy, Consistency, Identity, Node, NodeConfig, Parts, ScrubPolicy,
 };
+use blockraft_node_core::payloads::status::SweepStatus;
 use blockraft_transport::{Network, Peer};
 use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
 use futures::FutureExt;
@@ -29,6 +28,7 @@ use tokio::time::{interval, timeout};
 use super::counting::{Counters, KINDS, Work};
 use super::settle::{WATCHDOG, settle};
 use super::stored_cluster::until;
+use crate::backup::repository::Repository;
 use crate::backup::{RestoreOptions, Takeover, restore_through};
 use crate::bucket::opener::DefaultOpener;
 

@@ -4,17 +4,17 @@ use std::io;
 use std::pin::pin;
 
 use blockraft_blocks::{Cid, Multihash};
+use bytes::Bytes;
+use thiserror::Error;
+use tokio::io::AsyncRead;
+
+use crate::access::{AccessError, BlockAccess};
 use crate::dag::chunker::Chunker;
 use crate::dag::entry::Entry;
 use crate::dag::file::{ChunkBatch, FileBuilder, LeafBatch};
 use crate::dag::metadata::Metadata;
 use crate::dag::profile::{NamedBlock, Profile};
 use crate::dag::recipe::Recipe;
-use bytes::Bytes;
-use thiserror::Error;
-use tokio::io::AsyncRead;
-
-use crate::access::{AccessError, BlockAccess};
 use crate::hashing::{Event, Hashing, READ_AHEAD, Reading, Size};
 use crate::memory_budget::Reservation;
 use crate::offload::{SHORT_BLOCKS_MAX, SHORT_BYTES_MAX, offload_if};

@@ -5,14 +5,14 @@ use std::ops::Range;
 use std::task::Poll;
 
 use blockraft_blocks::{Block, Cid, Codec, Multihash};
-use crate::dag::file::{FileReader, ReadFileError};
-use crate::dag::step::Step;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::{FutureExt, Stream, StreamExt, poll, stream};
 use thiserror::Error;
 
 use crate::access::BlockAccess;
+use crate::dag::file::{FileReader, ReadFileError};
+use crate::dag::step::Step;
 use crate::fetch::{FetchError, fetch};
 use crate::memory_budget::{MemoryBudget, Reservation};
 

@@ -4,9 +4,6 @@ use std::io;
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, Cid};
-use crate::dag::car::CarEncoder;
-use crate::dag::links::LinksLimits;
-use crate::dag::walk::{Repeats, UnknownCodecs, Visit, Walk, WalkOptions};
 use bytes::Bytes;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
@@ -15,6 +12,9 @@ use tokio::io::{AsyncWrite, AsyncWriteExt};
 
 use crate::access::{AccessError, BlockAccess};
 use crate::cat::CatError;
+use crate::dag::car::CarEncoder;
+use crate::dag::links::LinksLimits;
+use crate::dag::walk::{Repeats, UnknownCodecs, Visit, Walk, WalkOptions};
 use crate::download::download_block;
 use crate::fetch::{AbsentBlock, FetchError};
 pub use crate::walk::BlockRecord;

@@ -1,10 +1,10 @@
 //! Fetches the blocks that a read needs, all at once.
 
 use blockraft_blocks::{Block, Cid, Multihash};
-use crate::dag::step::Step;
 use thiserror::Error;
 
 use crate::access::{AccessError, BlockAccess};
+use crate::dag::step::Step;
 
 /// A needed block that can't be had.
 #[derive(Clone, Debug, Error)]

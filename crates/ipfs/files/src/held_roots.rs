@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use blockraft_blocks::{Block, Cid, Codec, Multihash};
-use crate::dag::links::links;
 
 use crate::access::{AccessError, BlockAccess};
+use crate::dag::links::links;
 use crate::missing::{MissingError, MissingLimits, missing};
 use crate::writing::{Written, put};
 

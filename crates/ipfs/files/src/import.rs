@@ -4,13 +4,11 @@ use std::io;
 use std::pin::pin;
 
 use blockraft_blocks::{Block, Cid};
-use crate::dag::car::{
-    CarDecoder, CarError, CarItem, CarOptions, CarSection, VerifySectionError, verify_sections,
-};
 use thiserror::Error;
 use tokio::io::AsyncRead;
 
 use crate::access::{AccessError, BlockAccess};
+use crate::dag::car::{CarDecoder, CarError, CarItem, CarOptions, CarSection, VerifySectionError, verify_sections};
 use crate::hashing::{Event, Hashing, READ_AHEAD, Reading, Size};
 use crate::held_roots::HeldRoots;
 use crate::upload_reader::{PIECE_BYTES, UploadReader};

@@ -1,6 +1,7 @@
 //! Identity CIDs as the targets of references.
 
 use blockraft_blocks::Cid;
+
 use crate::dag::links::{LinksLimits, stored};
 
 /// Whether `root` is an identity CID that may lead to stored blocks, which only a pin would keep.

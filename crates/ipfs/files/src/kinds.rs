@@ -7,11 +7,11 @@ use blockraft_blocks::error_kind::ErrorKind::{
 };
 use blockraft_blocks::error_kind::causes;
 use blockraft_blocks::{ReadError, WriteError, error_kinds};
-use crate::dag::path::ResolveError;
 
 use crate::access::{AccessError, DamagedBlock};
 use crate::add::AddError;
 use crate::cat::CatError;
+use crate::dag::path::ResolveError;
 use crate::export::ExportError;
 use crate::fetch::{AbsentBlock, FetchError};
 use crate::import::ImportError;

@@ -49,11 +49,11 @@
 //! 5. [`import()`] stores the first 16 roots of a CAR file after all its other blocks.
 //! 6. In a Tokio runtime, large files and directories are hashed and decoded on blocking threads.
 
-pub mod dag;
 pub mod access;
 pub mod add;
 pub mod cat;
 mod cid_map;
+pub mod dag;
 mod decoding;
 #[cfg(unix)]
 pub mod disk;

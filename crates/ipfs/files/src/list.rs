@@ -1,13 +1,13 @@
 //! The entries of a directory as a stream.
 
 use blockraft_blocks::Cid;
-use crate::dag::directory::{Listing, ReadDirectoryError};
-use crate::dag::entry::Entry;
-use crate::dag::step::Step;
 use futures::{Stream, StreamExt, stream};
 use thiserror::Error;
 
 use crate::access::BlockAccess;
+use crate::dag::directory::{Listing, ReadDirectoryError};
+use crate::dag::entry::Entry;
+use crate::dag::step::Step;
 use crate::decoding::decode_aside;
 use crate::fetch::{FetchError, fetch};
 use crate::memory_budget::Reservation;

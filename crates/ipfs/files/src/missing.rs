@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use blockraft_blocks::{Cid, CidTarget, Codec, Multihash};
-use crate::dag::links::{LinksError, LinksLimits, links};
 use futures::future::try_join;
 use thiserror::Error;
 
 use crate::access::{AccessError, BlockAccess};
+use crate::dag::links::{LinksError, LinksLimits, links};
 
 /// The blocks of a graph, present and missing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -1,14 +1,14 @@
 //! Follows a path to a root, and tells what the root is.
 
 use blockraft_blocks::{Cid, CidTarget, Codec};
-use crate::dag::metadata::Metadata;
-use crate::dag::node::{ReadNodeError, UnixFsNode};
-use crate::dag::path::{ContentPath, ResolveError, Resolver};
-use crate::dag::unixfs::UnixFsKind;
 use bytes::Bytes;
 use thiserror::Error;
 
 use crate::access::BlockAccess;
+use crate::dag::metadata::Metadata;
+use crate::dag::node::{ReadNodeError, UnixFsNode};
+use crate::dag::path::{ContentPath, ResolveError, Resolver};
+use crate::dag::unixfs::UnixFsKind;
 use crate::decoding::{decode_aside, decoding_cost};
 use crate::fetch::{FetchError, drive, fetch};
 

@@ -5,7 +5,6 @@ use std::task::Poll;
 use std::{io, mem};
 
 use blockraft_blocks::{Block, Cid, Multihash};
-use crate::dag::walk::{Repeats, Visit, Walk, WalkError, WalkOptions};
 use futures::future::BoxFuture;
 use futures::stream::{BoxStream, FuturesUnordered};
 use futures::{FutureExt, Stream, StreamExt, poll, stream};
@@ -14,6 +13,7 @@ use tokio::time::Instant;
 
 use crate::access::{AccessError, BlockAccess};
 use crate::cid_map::CidMap;
+use crate::dag::walk::{Repeats, Visit, Walk, WalkError, WalkOptions};
 use crate::decoding::{decode_aside, decoding_cost};
 use crate::link_stack::LinkStack;
 use crate::memory_budget::Reservation;

@@ -3,8 +3,8 @@
 //! A program of its own, since the memory of all threads is measured.
 
 use blockraft_blocks::{Block, Codec, HashCode};
-use blockraft_files::{AddedFile, BlockSink, HashOnly, TreeBuilder, TreeOptions, write};
 use blockraft_files::dag::profile::Profile;
+use blockraft_files::{AddedFile, BlockSink, HashOnly, TreeBuilder, TreeOptions, write};
 use peak_alloc::PeakAlloc;
 
 #[global_allocator]

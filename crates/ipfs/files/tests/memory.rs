@@ -5,9 +5,9 @@ use std::task::{Context, Poll};
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Codec, HashCode, Multihash, PutOutcome};
-use blockraft_files::{AccessError, BlockAccess, add, import};
 use blockraft_files::dag::car::{CarEncoder, CarOptions};
 use blockraft_files::dag::profile::Profile;
+use blockraft_files::{AccessError, BlockAccess, add, import};
 use peak_alloc::PeakAlloc;
 use tokio::io::{AsyncRead, ReadBuf};
 

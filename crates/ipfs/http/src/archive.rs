@@ -7,8 +7,8 @@ pub(crate) mod head;
 mod open_directories;
 
 use blockraft_blocks::Cid;
-use blockraft_files::{AccessError, BlockAccess, CatError, Content, ListError, OpenError};
 use blockraft_files::dag::entry::{Entry, UnsafeName, is_safe_name};
+use blockraft_files::{AccessError, BlockAccess, CatError, Content, ListError, OpenError};
 use bytes::Bytes;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};

@@ -7,8 +7,8 @@ use axum::extract::Request;
 use axum::http::header;
 use axum::middleware::{Next, from_fn};
 use axum::response::Response;
-use blockraft_protocol::health::Verdict;
 use blockraft_node::Node;
+use blockraft_protocol::health::Verdict;
 
 use crate::caller::Caller;
 use crate::quorum_failure::QuorumFailure;

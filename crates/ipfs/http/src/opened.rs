@@ -1,9 +1,9 @@
 //! A file, directory or symbolic link, with all that its root tells.
 
 use blockraft_blocks::Cid;
-use blockraft_files::{BlockAccess, Content, OpenError, decode_aside, open_with_metadata};
 use blockraft_files::dag::metadata::Metadata;
 use blockraft_files::dag::node::UnixFsNode;
+use blockraft_files::{BlockAccess, Content, OpenError, decode_aside, open_with_metadata};
 
 use crate::read_ahead::EntryAccess;
 

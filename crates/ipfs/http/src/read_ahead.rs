@@ -4,10 +4,10 @@ use std::ops::Range;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Cid, CidTarget, Multihash, PutOutcome};
+use blockraft_files::dag::entry::Entry;
 use blockraft_files::{
     AbsentBlock, AccessError, BlockAccess, CatError, FetchError, ListError, MemoryBudget, Reservation, download_opened,
 };
-use blockraft_files::dag::entry::Entry;
 use bytes::Bytes;
 use futures::stream::BoxStream;
 

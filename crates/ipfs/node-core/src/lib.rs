@@ -10,8 +10,8 @@
 //! | [`tiering`] | tiered storage: packing, eviction, cold reads, checkpoints and pack removal |
 //! | [`packs`] | the object formats of tiered storage and backups |
 
-pub mod member;
-pub mod tiering;
 pub mod keeper;
+pub mod member;
 pub mod packs;
 pub mod payloads;
+pub mod tiering;

@@ -5,8 +5,8 @@ use core::time::Duration;
 
 use blockraft_node_core::payloads::status::{SnapshotImportStatus, StoreStatus};
 use blockraft_node_core::payloads::{Reserve, reserve};
-use blockraft_types::NodeId;
 use blockraft_protocol::client::{NodeHealth, StoreHealth};
+use blockraft_types::NodeId;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 

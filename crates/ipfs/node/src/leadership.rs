@@ -2,8 +2,8 @@
 
 use blockraft_core::Unfit;
 use blockraft_peers::TransferPlan;
-use blockraft_types::{LogIndex, NodeId};
 use blockraft_protocol::client::{LeaderTransfer, TransferRefusal};
+use blockraft_types::{LogIndex, NodeId};
 use tokio::time::Instant;
 
 use crate::node::Node;

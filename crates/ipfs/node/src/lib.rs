@@ -157,26 +157,28 @@ pub use answer::{Answer, Count, ListPage, Written};
 pub use blockraft_blocks::error_kind::ErrorKind;
 pub use blockraft_catalog::{ClusterVersion, DeleteOutcome, Outcome, PutOutcome, Row};
 pub use blockraft_catalog::{Owner, OwnerRecord, OwnerUpdate};
-pub use blockraft_node_core::tiering::ColdPolicy;
 pub use blockraft_driver::{InForce, RaftConfig, RaftConfigError, RaftStats, Standing, StopReason};
-pub use blockraft_node_core::payloads::status::StoreStatus;
-pub use blockraft_node_core::payloads::{Debt, Reserve};
 #[doc(hidden)]
 pub use blockraft_files::{MemoryBudget, Parked, Reservation};
 pub use blockraft_node_core::member::config::{Identity, NodeConfig, NodeLimits, Origin};
 pub use blockraft_node_core::member::consistency::Consistency;
 pub use blockraft_node_core::member::start_error::StartError;
 pub use blockraft_node_core::member::write_error::{Obstacle, WriteError};
+pub use blockraft_node_core::payloads::status::StoreStatus;
+pub use blockraft_node_core::payloads::{Debt, Reserve};
+pub use blockraft_node_core::tiering::ColdPolicy;
 pub use blockraft_peers::HeardStarts;
-pub use blockraft_transport::CertificateEnds;
 pub use blockraft_protocol::client::ClusterTime;
 pub use blockraft_protocol::client::graph::{PinExtent, Sweep};
 pub use blockraft_protocol::client::{AuditFinding, AuditScope, CatalogAlarm, CatalogAudit};
 pub use blockraft_protocol::client::{BucketMember, BucketOperation, BucketPhase, BucketStatus, BucketTraffic};
 pub use blockraft_protocol::client::{LeaderTransfer, TransferRefusal};
 pub use blockraft_protocol::client::{NodeHealth, ScrubCursor, StoreHealth};
-pub use blockraft_protocol::client::{OpenImport, PinEdit, PinOptions, PinOutcome, UnpinExtents, UnpinNames, UnpinOptions};
+pub use blockraft_protocol::client::{
+    OpenImport, PinEdit, PinOptions, PinOutcome, UnpinExtents, UnpinNames, UnpinOptions,
+};
 pub use blockraft_protocol::client::{PinRow, PinRows, PinSearch};
+pub use blockraft_transport::CertificateEnds;
 pub use charge_error::ChargeError;
 pub use cold::admin::BucketError;
 pub use cold::bucket::BucketOpener;

@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use blockraft_catalog::cold::Phase;
 use blockraft_driver::InForce;
-use blockraft_protocol::health::{RemovalVerdict, can_remove, furthest_applied};
 use blockraft_peers::{MembersError as RequestError, RemovalFence};
 pub use blockraft_peers::{MembersObstacle, MembersOutcome};
+use blockraft_protocol::health::{RemovalVerdict, can_remove, furthest_applied};
 use blockraft_transport::PeerAddress;
 use blockraft_types::{Incarnation, MembershipChange, NodeId};
 use tokio::sync::watch;

@@ -4,8 +4,8 @@ use blockraft_catalog::{GraphOutcome, Owner, OwnerChange, OwnerRecord, OwnerUpda
 use blockraft_input::shell::ShellCommand;
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_error::WriteError;
-use blockraft_types::{Position, Turn};
 use blockraft_protocol::client::owner::GRANTS_MAX;
+use blockraft_types::{Position, Turn};
 use thiserror::Error;
 
 use crate::answer::Answer;

@@ -10,8 +10,8 @@ use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::{Codec, Multihash};
 use blockraft_catalog::{CatalogReader, Lack, Missing, PinId, PinMode, PinRoot, Row, Vertex};
 use blockraft_node_core::member::consistency::Consistency;
-use blockraft_types::{LogIndex, Position};
 use blockraft_protocol::client::StoreHealth;
+use blockraft_types::{LogIndex, Position};
 use futures::future::{BoxFuture, join_all};
 use tokio::time::Instant;
 

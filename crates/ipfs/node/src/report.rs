@@ -4,11 +4,11 @@ use core::time::Duration;
 use std::sync::Weak;
 use std::time::UNIX_EPOCH;
 
-use blockraft_types::{Membership, NodeId};
 use blockraft_protocol::client::{
     BucketPhase, Connection, GroupStatus, MemberKind, MemberReport, MemberStatus, NodeStatus, PeerReport, Reserve,
     STATUS_ROWS_MAX,
 };
+use blockraft_types::{Membership, NodeId};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 

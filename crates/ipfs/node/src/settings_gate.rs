@@ -11,8 +11,8 @@ pub use blockraft_catalog::settings_records::Head;
 use blockraft_catalog::{AsOf, CatalogReader, Label, Reference};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::freshness::Moment;
-use blockraft_types::LogIndex;
 use blockraft_protocol::client::SettingStatus;
+use blockraft_types::LogIndex;
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
 use crate::node::Node;

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use blockraft_blocks::Multihash;
-use blockraft_types::LogIndex;
 use blockraft_protocol::client::SettingStatus;
+use blockraft_types::LogIndex;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 

@@ -6,10 +6,8 @@ use std::sync::atomic::AtomicU64;
 
 use blockraft_blocks::{BlockStore, VouchedBlock};
 use blockraft_catalog::{CatalogReader, SessionLimits, SnapshotImporter, Table};
-use blockraft_node_core::tiering::Rows;
 use blockraft_driver::high_water::HighWaterMarks;
 use blockraft_driver::{DriverConfig, DriverParts, TimedLog};
-use blockraft_node_core::payloads::{Input, Status};
 use blockraft_log::LogStore;
 use blockraft_node_core::member::applied_feed::AppliedFeed;
 use blockraft_node_core::member::assembly::{Assembly, Ground};
@@ -20,6 +18,8 @@ use blockraft_node_core::member::inline_pending::InlinePending;
 use blockraft_node_core::member::replay::Spoken;
 use blockraft_node_core::member::start_error::StartError;
 use blockraft_node_core::member::write_batch;
+use blockraft_node_core::payloads::{Input, Status};
+use blockraft_node_core::tiering::Rows;
 use blockraft_peers::guarded::Guarded;
 use blockraft_peers::{
     GuardedOutbox, ReadIndexAsker, RemovalFence, Requests, RollbackGuard, confirm_rounds, keep_addresses, log_outages,
@@ -191,7 +191,8 @@ fn check_identity(config: &NodeConfig) -> Result<(), StartError> {
 /// The limits of the data plane, in which no put outlasts its request.
 fn exchange_config(config: &NodeConfig) -> blockraft_node_core::payloads::Config {
     let tick_millis = u32::try_from(config.driver.tick.as_millis()).unwrap_or(u32::MAX);
-    let mut exchange = config.exchange.clone().unwrap_or_else(|| blockraft_node_core::payloads::Config::for_ticks_of(tick_millis));
+    let mut exchange =
+        config.exchange.clone().unwrap_or_else(|| blockraft_node_core::payloads::Config::for_ticks_of(tick_millis));
     let request_ticks = config.limits.request_timeout.as_millis().div_ceil(u128::from(tick_millis.max(1)));
     exchange.put_ticks_max = exchange.put_ticks_max.min(u64::try_from(request_ticks).unwrap_or(u64::MAX).max(1));
     exchange

@@ -2,8 +2,8 @@
 
 use blockraft_catalog::row::CatalogState;
 use blockraft_driver::status::DriverStatus;
-use blockraft_node_core::payloads::{Debt, Reserve, reserve};
 use blockraft_node_core::member::config::Identity;
+use blockraft_node_core::payloads::{Debt, Reserve, reserve};
 use blockraft_transport::PeerStatus;
 use blockraft_types::{LogIndex, NodeId, Position, Role, Term};
 

@@ -4,11 +4,11 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use blockraft_protocol::health::{ClockOffset, NoReport, Observation, Observations, ReadyFacts, Verdict};
 use blockraft_node_core::member::consistency::Consistency;
+use blockraft_protocol::client::{MemberReport, StoreHealth};
+use blockraft_protocol::health::{ClockOffset, NoReport, Observation, Observations, ReadyFacts, Verdict};
 use blockraft_transport::{ConnectFailure, PeerStatus};
 use blockraft_types::NodeId;
-use blockraft_protocol::client::{MemberReport, StoreHealth};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::node::Node;

@@ -43,6 +43,6 @@
 //! [`Kind::limits`]: blockraft_types::frames::Kind::limits
 //! [`Limits`]: blockraft_types::frames::Limits
 
-pub mod health;
 pub mod client;
+pub mod health;
 pub mod snapshot;

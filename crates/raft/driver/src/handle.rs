@@ -12,8 +12,8 @@ use std::time::Instant;
 
 use blockraft_core::Transit;
 use blockraft_core::ready::{ChangeOutcome, InForce};
-use blockraft_types::frames::raft::{self, RaftMessage};
 use blockraft_transport::{Incoming, Peer};
+use blockraft_types::frames::raft::{self, RaftMessage};
 use blockraft_types::{GroupId, LogIndex, MembershipChange, Message, NodeId, Term};
 use bytes::Bytes;
 use parking_lot::Mutex;

@@ -5,9 +5,9 @@
 use core::fmt::Debug;
 use std::sync::Arc;
 
+use blockraft_transport::Transport;
 use blockraft_types::frames::kind::CONTROL_FRAME_BYTES_MAX;
 use blockraft_types::frames::raft::{self, RaftMessage};
-use blockraft_transport::Transport;
 use blockraft_types::{GroupId, Message, NodeId};
 use bytes::Bytes;
 use tracing::warn;

@@ -3,9 +3,11 @@
 use std::sync::Arc;
 
 use blockraft_driver::{AppendGate, StateMachine};
-use blockraft_types::frames::node::{self, AskerState, ChangeMembersResult, ForwardResult, NodeMessage, ReadIndexResult};
-use blockraft_types::frames::{Kind, frame, raft};
 use blockraft_transport::{Incoming, Peer};
+use blockraft_types::frames::node::{
+    self, AskerState, ChangeMembersResult, ForwardResult, NodeMessage, ReadIndexResult,
+};
+use blockraft_types::frames::{Kind, frame, raft};
 use blockraft_types::{Message, NodeId};
 use bytes::Bytes;
 use tracing::{debug, info, warn};

@@ -16,9 +16,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use blockraft_driver::Transit;
+use blockraft_transport::{SendError, Transport};
 use blockraft_types::frames::Frame;
 use blockraft_types::frames::kind::CONTROL_FRAME_BYTES_MAX;
-use blockraft_transport::{SendError, Transport};
 use blockraft_types::{GroupId, NodeId, Term};
 use bytes::{Buf, BufMut, Bytes};
 use parking_lot::Mutex;

@@ -14,12 +14,12 @@ use blockraft_driver::change::ChangeError;
 use blockraft_driver::read::ReadError as DriverReadError;
 use blockraft_driver::status::RoleStatus;
 use blockraft_driver::{AppendGate, ChangeOutcome, DriverHandle, InForce, StateMachine};
+use blockraft_transport::{Peer, Transport};
 use blockraft_types::frames::frame::EncodeError;
 use blockraft_types::frames::node::{
     self, AskerState, ChangeMembers, ChangeMembersResult, Forward, ForwardResult, NodeMessage, NotProposed, ReadIndex,
     ReadIndexResult,
 };
-use blockraft_transport::{Peer, Transport};
 use blockraft_types::{ChangeRefusal, GroupId, LogIndex, MembershipChange, NodeId, RemoteTicket, Role, Term};
 use bytes::Bytes;
 use tokio::sync::{Semaphore, watch};

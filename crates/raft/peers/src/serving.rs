@@ -5,11 +5,11 @@ use core::pin::{Pin, pin};
 use std::sync::Arc;
 
 use blockraft_driver::{AppendGate, Following, ReadError, StateMachine};
+use blockraft_transport::{Peer, Transport};
 use blockraft_types::frames::node::{
     self, AskerState, ChangeMembers, ChangeMembersReply, ChangeMembersResult, Forward, ForwardReply, ForwardResult,
     NodeMessage, NotProposed, ReadIndex, ReadIndexReply, ReadIndexResult,
 };
-use blockraft_transport::{Peer, Transport};
 use blockraft_types::{ChangeRefusal, GroupId, NodeId, Position, RemoteTicket, Term};
 use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};

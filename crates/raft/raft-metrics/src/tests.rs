@@ -321,7 +321,8 @@ async fn every_metric_has_a_help_text_and_is_in_the_manual_with_its_type() {
     let _nodes = three().await;
     let _store = with_lost_block().await;
     let page = recorder.handle().render();
-    let manual = |name| std::fs::read_to_string(format!("{}/../../../docs/{name}", env!("CARGO_MANIFEST_DIR"))).unwrap();
+    let manual =
+        |name| std::fs::read_to_string(format!("{}/../../../docs/{name}", env!("CARGO_MANIFEST_DIR"))).unwrap();
     let (own, of_ipfs_node) = (manual("rust/metrics.md"), manual("reference/metrics.md"));
 
     let mut new = BTreeSet::new();

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use blockraft_types::frames::{Frame, Kind, frame};
 use blockraft_transport::Transport;
+use blockraft_types::frames::{Frame, Kind, frame};
 use blockraft_types::{BootNonce, ChangeRefusal, LogIndex, NodeId, Term};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};

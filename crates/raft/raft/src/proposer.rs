@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use blockraft_driver::forwarding::{Route, answer_of};
 use blockraft_driver::{Committed, ProposeError, RoleStatus};
-use blockraft_types::frames::node::{ForwardResult, NotProposed};
 use blockraft_peers::Repeat;
 use blockraft_types::Term;
+use blockraft_types::frames::node::{ForwardResult, NotProposed};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::sync::watch;

@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use blockraft_blocks::Multihash;
 use blockraft_catalog::cold::{Merge, MergeStep, Pack, Stamp, Tier};
 use blockraft_catalog::dump::DumpPage;
-use blockraft_node_core::tiering::{Rows, checkpoint_id, pack_key};
 use blockraft_node_core::packs::chunk;
 use blockraft_node_core::packs::layout::{CATALOGS, INDEXES, MANIFESTS, PACKS, POINTS};
 use blockraft_node_core::packs::manifest::{self, Backup, Layer};
+use blockraft_node_core::tiering::{Rows, checkpoint_id, pack_key};
 use blockraft_types::LogIndex;
 
 use crate::bucket::objects::{Object, Objects};

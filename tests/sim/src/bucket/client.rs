@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use blockraft_catalog::cold::Phase;
-use blockraft_node_core::tiering::{ColdError, ColdPolicy};
 use blockraft_node::{BucketOpener, Consistency, ReadError};
+use blockraft_node_core::tiering::{ColdError, ColdPolicy};
 use blockraft_objects::{ErrorKind, ObjectError, ObjectInfo, ObjectStore};
 use bytes::Bytes;
 use futures::stream::{self, BoxStream};

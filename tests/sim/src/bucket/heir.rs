@@ -14,11 +14,13 @@ use blockraft_catalog::dump::DumpImporter;
 use blockraft_catalog::{
     AnyOutcome, BatchBuilder, BatchLimits, Catalog, GraphCommand, GraphOutcome, Label, MemoryTable, Names, Table,
 };
-use blockraft_node_core::tiering::{ColdError, ColdPolicy, Folder, Hearing, Host, Rows, checkpoint_id, inherit, pack_key};
-use blockraft_objects::{MemoryObjects, ObjectStore};
 use blockraft_node_core::packs::index::Index;
 use blockraft_node_core::packs::layout::{CLUSTER_MARKER, HOLDERS, INDEXES, PACKS};
 use blockraft_node_core::packs::manifest::{self, Backup};
+use blockraft_node_core::tiering::{
+    ColdError, ColdPolicy, Folder, Hearing, Host, Rows, checkpoint_id, inherit, pack_key,
+};
+use blockraft_objects::{MemoryObjects, ObjectStore};
 use blockraft_types::{BodyDigest, Entry, EntryHead, EntryKind, Position};
 use bytes::Bytes;
 use futures::future::ready;

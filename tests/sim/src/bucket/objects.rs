@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Bound, Range};
 
 use blockraft_blocks::Multihash;
-use blockraft_objects::{ErrorKind, ObjectError, ObjectInfo};
 use blockraft_node_core::packs::pack::scan;
+use blockraft_objects::{ErrorKind, ObjectError, ObjectInfo};
 use bytes::Bytes;
 
 use crate::call::Author;

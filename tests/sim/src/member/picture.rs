@@ -3,8 +3,8 @@
 use blockraft_blocks::Multihash;
 use blockraft_catalog::{CarriedBond, Vertex};
 use blockraft_driver::status::DriverStatus;
-use blockraft_node_core::payloads::Status;
 use blockraft_node_core::keeper::Rows;
+use blockraft_node_core::payloads::Status;
 use blockraft_types::LogIndex;
 
 use crate::member::Member;

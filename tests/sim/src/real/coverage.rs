@@ -3,9 +3,9 @@
 use blockraft_catalog::cold::ColdChange;
 use blockraft_catalog::{AnyCommand, Command, GraphCommand, LifetimeCommand, Outcome, RequestCommand, Settled, batch};
 use blockraft_node_core::payloads::message::BulkHeader;
+use blockraft_types::Entry;
 use blockraft_types::frames::node::{self, ForwardReply, ForwardResult, NodeMessage, NotProposed, ReadIndexReply};
 use blockraft_types::frames::{Kind, frame};
-use blockraft_types::Entry;
 use bytes::Bytes;
 
 use crate::happening::Frame;

@@ -6,15 +6,15 @@ use std::sync::{OnceLock, Weak};
 
 use async_trait::async_trait;
 use blockraft_driver::high_water::HighWaterMark;
-use blockraft_node_core::payloads::message::Message;
-use blockraft_types::frames::node::{self, NodeMessage};
-use blockraft_types::frames::{Kind, frame};
 use blockraft_node::WIRE_VERSIONS;
 use blockraft_node::simulation::TaskId;
+use blockraft_node_core::payloads::message::Message;
 use blockraft_transport::bulk_inbox::BulkInbox;
 use blockraft_transport::inbox::{FrameSender, Inbox};
 use blockraft_transport::{Bulk, BulkError, Incoming, PathStatus, Peer, PeerAddress, PeerStatus, SendError, Transport};
 use blockraft_types::NodeId;
+use blockraft_types::frames::node::{self, NodeMessage};
+use blockraft_types::frames::{Kind, frame};
 use bytes::Bytes;
 use futures::FutureExt;
 use parking_lot::Mutex;

@@ -2,9 +2,9 @@
 
 use core::time::Duration;
 
-use blockraft_node_core::keeper::Rows;
 use blockraft_node::Node;
 use blockraft_node::simulation::Process;
+use blockraft_node_core::keeper::Rows;
 use tokio::time::sleep;
 
 use crate::real::executor::with_stage;

@@ -1,9 +1,9 @@
 //! Faults that delay news between the parts of one node, as a busy scheduler does.
 
 use blockraft_blocks::VouchedBlock;
-use blockraft_node_core::payloads::Input;
-use blockraft_node_core::member::assembly::Assembly;
 use blockraft_node::simulation::{self, Process};
+use blockraft_node_core::member::assembly::Assembly;
+use blockraft_node_core::payloads::Input;
 use blockraft_types::Role;
 use tokio::sync::{mpsc, watch};
 use tokio::time::sleep;

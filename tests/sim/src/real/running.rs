@@ -4,13 +4,13 @@ use core::time::Duration;
 use std::sync::{Arc, OnceLock};
 
 use blockraft_catalog::MemoryTable;
-use blockraft_node_core::payloads::message::BulkHeader;
-use blockraft_types::frames::{Kind, frame};
 use blockraft_log::{FailingWrite, FaultyLog, LogFaults, MemoryLog, Reached};
 use blockraft_node::simulation::{Process, TaskId, Work};
 use blockraft_node::start::start_inspected;
 use blockraft_node::{Node, NodeConfig, Parts, StopReason};
+use blockraft_node_core::payloads::message::BulkHeader;
 use blockraft_types::NodeId;
+use blockraft_types::frames::{Kind, frame};
 use tokio::sync::Notify;
 use tokio::time::timeout;
 

@@ -6,8 +6,8 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
-use blockraft_protocol::health::{Observations, State, Verdict};
 use blockraft_node::{Consistency, Identity, Node, NodeConfig};
+use blockraft_protocol::health::{Observations, State, Verdict};
 use blockraft_types::BootNonce;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use blockraft_blocks::{BlockStore, Lookup, MemoryStore, Multihash};
-use blockraft_protocol::health::{StopVerdict, can_stop, committed};
 use blockraft_node_core::member::forced_recovery::Stopped;
 use blockraft_peers::known_members::Disowned;
+use blockraft_protocol::health::{StopVerdict, can_stop, committed};
 use tokio::time::{Instant, sleep};
 
 use crate::fault::{Fault, Faults};

@@ -10,11 +10,11 @@ use std::sync::{Arc, OnceLock};
 
 use blockraft_blocks::{Block, HashCode, MemoryStore};
 use blockraft_catalog::{MemoryTable, SessionLimits};
-use blockraft_node_core::keeper::Rows;
 use blockraft_log::MemoryDisk;
 use blockraft_node::simulation::{self, Process};
 use blockraft_node::start::start_inspected;
 use blockraft_node::{Node, NodeConfig, Parts, WIRE_VERSIONS};
+use blockraft_node_core::keeper::Rows;
 use blockraft_peers::guarded::Guarded;
 use blockraft_peers::known_members::{Disowned, KnownMembers};
 use blockraft_peers::{RemovalFence, fence_file};

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::{Author, GradualPin, GraphOutcome, ListedPin, NewPin, PinId, PinPhase, RequestCommand, Vertex};
-use blockraft_node_core::keeper::Rows;
 use blockraft_node::{Account, Node, PinSet};
+use blockraft_node_core::keeper::Rows;
 use blockraft_types::Turns;
 use parking_lot::Mutex;
 use tokio::time::sleep;

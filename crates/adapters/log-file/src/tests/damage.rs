@@ -2,8 +2,8 @@
 
 use std::io::IoSlice;
 
-use blockraft_log::{CompactError, LogStore, ReadError};
 use blockraft_log::directory::Volume;
+use blockraft_log::{CompactError, LogStore, ReadError};
 use blockraft_types::{BodyDigest, Entry, EntryHead, EntryKind, HardState, LogIndex, Term};
 
 use super::disk::{Disk, Files};

@@ -5,8 +5,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use blockraft_log::{Cause, LogStore, MemoryDisk, MemoryLog, ReadError, suite};
 use blockraft_log::directory::Directory;
+use blockraft_log::{Cause, LogStore, MemoryDisk, MemoryLog, ReadError, suite};
 use blockraft_log_redb::RedbLog;
 use blockraft_types::{LogIndex, Term};
 use tempfile::{TempDir, tempdir};

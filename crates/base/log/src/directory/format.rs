@@ -3,7 +3,6 @@
 use std::io;
 
 use crate::Cause;
-
 use crate::directory::engine::Engine;
 use crate::directory::volume::Volume;
 

@@ -8,14 +8,14 @@ use std::fs::{self, File, TryLockError};
 use std::io;
 use std::path::Path;
 
-use crate::{Batch, Cause, LogStore};
 use blockraft_platform::sync_directory;
 use blockraft_types::{GroupId, PersistNumber, PersistTicket};
 use thiserror::Error;
 
-use crate::directory::locked::names;
 use crate::directory::engine::Engine;
 use crate::directory::format::{FORMAT, LOCK, is_of_other_engine};
+use crate::directory::locked::names;
+use crate::{Batch, Cause, LogStore};
 
 /// Opens the log at `path` with `open`. If it belongs to another engine, migrates it first, reading it with `open_old`.
 pub fn open_or_migrate<Old: LogStore, New: LogStore>(

@@ -1,10 +1,10 @@
 //! The encoding of a change of members, with bounded lengths.
 
-use crate::membership::{ADDRESS_BYTES_MAX, MEMBERS_MAX};
-use crate::{Incarnation, MembershipChange, NodeId};
 use serde::{Deserialize, Serialize};
 
 use crate::frames::bounded;
+use crate::membership::{ADDRESS_BYTES_MAX, MEMBERS_MAX};
+use crate::{Incarnation, MembershipChange, NodeId};
 
 /// A [`MembershipChange`] as encoded in a header.
 ///

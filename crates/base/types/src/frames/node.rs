@@ -8,13 +8,13 @@
 //! proposed after its sender gave up and the cluster moved on. Commands and outcomes are encoded by the state machine,
 //! and the codec doesn't read them.
 
-use crate::{ChangeRefusal, GroupId, LogIndex, MembershipChange, NodeId, Position, RemoteTicket, Term};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::frames::change::WireChange;
 use crate::frames::frame::{self, DecodeError, EncodeError};
 use crate::frames::kind::Kind;
+use crate::{ChangeRefusal, GroupId, LogIndex, MembershipChange, NodeId, Position, RemoteTicket, Term};
 
 /// Any question or answer between two nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]

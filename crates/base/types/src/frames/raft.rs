@@ -4,20 +4,20 @@
 //! order of their heads, and are decoded as slices of the frame. The codec compares only the lengths of bodies; the
 //! receiver checks each body against the *digest* in its head.
 
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
 use crate::entry::EntryHead;
+use crate::frames::budget::Budget;
+use crate::frames::frame::{self, DecodeError, EncodeError, Frame};
+use crate::frames::header::{BodyReader, HeaderReader};
+use crate::frames::kind::Kind;
 use crate::kind::EntryKind;
 use crate::message::{
     AppendEntries, AppendEntriesReply, Heartbeat, HeartbeatReply, InstallSnapshot, InstallSnapshotReply, RequestVote,
     RequestVoteReply, StreamEpoch, TimeoutNow,
 };
 use crate::{ChainDigest, GroupId, LogIndex, Membership, Message, Position, Term};
-use bytes::Bytes;
-use serde::{Deserialize, Serialize};
-
-use crate::frames::budget::Budget;
-use crate::frames::frame::{self, DecodeError, EncodeError, Frame};
-use crate::frames::header::{BodyReader, HeaderReader};
-use crate::frames::kind::Kind;
 
 /// A message of a group.
 #[derive(Clone, Debug, PartialEq, Eq)]

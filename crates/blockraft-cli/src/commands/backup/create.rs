@@ -1,11 +1,11 @@
 //! `blockraft backup create`.
 
-use blockraft_server::backup::repository::{BackupError, Created, OnLack};
 use blockraft_blocks::{Cid, Codec};
 use blockraft_client::GraphError;
-use blockraft_protocol::health::catalog_fault;
 use blockraft_input::shown::escaped;
+use blockraft_protocol::health::catalog_fault;
 use blockraft_server::backup::ClusterSource;
+use blockraft_server::backup::repository::{BackupError, Created, OnLack};
 use clap::Args;
 use serde_json::json;
 

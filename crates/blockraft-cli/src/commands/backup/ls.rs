@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use blockraft_server::backup::repository::{Backup, BackupError, Repository};
 use blockraft_blocks::Cid;
 use blockraft_blocks::stand_in::StandIn;
 use blockraft_catalog::dump::DumpPage;
 use blockraft_catalog::{FOLDERS_REFERENCE, Owner, PinMode, PinRoot};
 use blockraft_files::BlockAccess;
 use blockraft_input::shown::escaped;
+use blockraft_server::backup::repository::{Backup, BackupError, Repository};
 use clap::Args;
 use futures::TryStreamExt;
 use serde_json::{Value, json};

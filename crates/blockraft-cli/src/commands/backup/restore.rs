@@ -3,11 +3,11 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use blockraft_server::backup::repository::{BackupError, OnLack, Search};
 use blockraft_blocks::Cid;
 use blockraft_input::shell::{ShellCommand, word};
 use blockraft_input::shown::escaped;
 use blockraft_server::address;
+use blockraft_server::backup::repository::{BackupError, OnLack, Search};
 use blockraft_server::backup::{RestoreOptions, Restored, Takeover, restore, s3_opener};
 use blockraft_server::data_dir::DataDirError;
 use blockraft_server::init::InitError;

@@ -5,13 +5,13 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use blockraft_server::backup::repository::{BackupError, EncryptionKey, Patience, Repository};
 use blockraft_client::GraphError;
 use blockraft_input::value;
 use blockraft_objects_s3::{S3Settings, Target};
+use blockraft_protocol::client::GiveUpReason;
+use blockraft_server::backup::repository::{BackupError, EncryptionKey, Patience, Repository};
 use blockraft_server::backup::s3_settings;
 use blockraft_transport_quic::pki::files::{ReadSecretError, read_secret};
-use blockraft_protocol::client::GiveUpReason;
 use clap::Args;
 
 use crate::commands::bucket::parse_target;

@@ -1,7 +1,7 @@
 //! `blockraft backup verify`.
 
-use blockraft_server::backup::repository::{BackupError, Depth, Verified};
 use blockraft_input::shown::escaped;
+use blockraft_server::backup::repository::{BackupError, Depth, Verified};
 use clap::Args;
 use serde_json::json;
 

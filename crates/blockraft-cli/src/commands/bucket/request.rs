@@ -2,8 +2,8 @@
 
 use blockraft_client::{BucketError, BucketOperation, BucketPhase, BucketStatus, Client};
 use blockraft_input::shown::escaped;
-use blockraft_types::NodeId;
 use blockraft_protocol::client::GiveUpReason;
+use blockraft_types::NodeId;
 
 use crate::exit::{Exit, Failure, of_unavailable};
 

@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 
 use blockraft_blocks::{Cid, Codec};
 use blockraft_client::ClientAccess;
-use blockraft_files::disk::{Existing, RestoreError, Restored, restore, resume_with};
-use blockraft_files::{BlockAccess, Content, cat, open, resolve};
 use blockraft_files::dag::node::UnixFsNode;
 use blockraft_files::dag::path::ContentPath;
+use blockraft_files::disk::{Existing, RestoreError, Restored, restore, resume_with};
+use blockraft_files::{BlockAccess, Content, cat, open, resolve};
 use blockraft_input::shown::escaped;
 use futures::StreamExt;
 use serde_json::json;
@@ -168,10 +168,10 @@ pub(super) fn last_name(path: &ContentPath) -> PathBuf {
 #[cfg(test)]
 mod tests {
     use blockraft_blocks::Cid;
-    use blockraft_files::disk::RestoreError;
     use blockraft_files::dag::dag_pb::PbLink;
     use blockraft_files::dag::node::UnixFsNode;
     use blockraft_files::dag::unixfs::UnixFs;
+    use blockraft_files::disk::RestoreError;
 
     use super::{claimed_bytes, failure};
 

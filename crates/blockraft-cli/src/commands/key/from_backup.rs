@@ -1,9 +1,9 @@
 //! Reads the keys of a backup, for `blockraft key import --backup`.
 
-use blockraft_server::backup::repository::{Backup, BackupError, Repository, SwarmKey};
 use blockraft_client::{KeyList, NodeId, PrivateKey, SELF_KEY};
 use blockraft_input::shown::escaped;
 use blockraft_objects_s3::Target;
+use blockraft_server::backup::repository::{Backup, BackupError, Repository, SwarmKey};
 use blockraft_swarm::ipns_name_of;
 use clap::Args;
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use blockraft_client::reports::observe;
+pub(crate) use blockraft_client::reports::{Asked, group, leads, of_leader, of_node, reports};
 use blockraft_client::status::furthest;
 use blockraft_client::{BucketPhase, BucketStatus, Client, PutTimes};
 use blockraft_protocol::health::{Names, Observations};
@@ -16,8 +17,6 @@ use tokio::time::timeout;
 
 use crate::connection::ConnectionArguments;
 use crate::exit::Failure;
-
-pub(crate) use blockraft_client::reports::{Asked, group, leads, of_leader, of_node, reports};
 
 /// The status of the bucket, from the nodes that know of one.
 pub(crate) type Buckets = BTreeMap<NodeId, BucketStatus>;

@@ -1,7 +1,7 @@
 use blockraft_client::{Member, NodeStatus};
+use blockraft_protocol::client::{Connection, GroupStatus, MemberKind, MemberStatus, Reserve};
 use blockraft_protocol::health::Names;
 use blockraft_types::{ClusterId, GroupId, Incarnation, LogIndex, LostTail, NodeId, Position, Role, Term};
-use blockraft_protocol::client::{Connection, GroupStatus, MemberKind, MemberStatus, Reserve};
 use serde_json::json;
 
 use super::{object, remarks};

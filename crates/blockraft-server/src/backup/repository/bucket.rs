@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use blockraft_objects::ErrorKind;
 use blockraft_node_core::packs::layout::{CLUSTER_MARKER, HOLDERS, MANIFESTS, MOVE_NOTICE, POINTS, list, read};
 use blockraft_node_core::packs::manifest;
+use blockraft_objects::ErrorKind;
 use futures::StreamExt;
 
 use crate::backup::repository::error::BackupError;

@@ -5,10 +5,10 @@ use std::io::{self, Read, Seek, Write};
 
 use blockraft_catalog::cold::{Merge, MergeStep};
 use blockraft_catalog::dump::DumpPage;
-use blockraft_objects::ObjectStore;
 use blockraft_node_core::packs::chunk::{frame, key, take_page};
 use blockraft_node_core::packs::layout::read;
 use blockraft_node_core::packs::manifest::{self, Backup, Layer, digest};
+use blockraft_objects::ObjectStore;
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt, stream};
 

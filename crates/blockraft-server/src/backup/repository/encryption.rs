@@ -3,14 +3,14 @@
 //! A key is accepted if it opens any of several headers, so the check depends on no single object. The only clear object
 //! is `cluster`, with a fixed text: releases without encryption take it for a cluster's marker, and don't write there.
 
+use blockraft_node_core::packs::layout::{CATALOGS, CLUSTER_MARKER, INDEXES, MANIFESTS, PACKS, read};
 use blockraft_objects::ObjectStore;
 use blockraft_objects_age::{EncryptedObjects, EncryptionKey, SUFFIX};
-use blockraft_node_core::packs::layout::{CATALOGS, CLUSTER_MARKER, INDEXES, MANIFESTS, PACKS, read};
 use futures::TryStreamExt;
 
 use crate::backup::repository::error::BackupError;
-use crate::backup::repository::prune::is_own;
 use crate::backup::repository::opened::Repository;
+use crate::backup::repository::prune::is_own;
 
 impl Repository {
     /// Encrypts and decrypts all objects with `key`, or checks that no key is needed. An empty store accepts any key.

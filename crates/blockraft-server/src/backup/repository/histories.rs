@@ -6,10 +6,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use blockraft_objects::ObjectStore;
 use blockraft_node_core::packs::forks::{ADOPTIONS, FORKS, epoch_of, origins, parse_fork};
 use blockraft_node_core::packs::layout::{MANIFESTS, POINTS, list};
 use blockraft_node_core::packs::manifest;
+use blockraft_objects::ObjectStore;
 
 use crate::backup::repository::error::BackupError;
 

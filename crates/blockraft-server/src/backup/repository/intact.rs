@@ -21,8 +21,8 @@ use crate::backup::repository::entries::{Entries, Order, Sorter};
 use crate::backup::repository::error::BackupError;
 use crate::backup::repository::inventory::{Access, Inventory};
 use crate::backup::repository::omitted_keys;
-use crate::backup::repository::points::read_manifest;
 use crate::backup::repository::opened::Repository;
+use crate::backup::repository::points::read_manifest;
 use crate::backup::repository::restore::{Lack, OnLack};
 
 /// The options of [`Repository::newest_intact`].

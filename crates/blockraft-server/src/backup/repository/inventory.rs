@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use blockraft_objects::ObjectStore;
 use blockraft_node_core::packs::index::Index;
 use blockraft_node_core::packs::layout::{INDEXES, PACKS, PackId, Unreadable, list, read};
 use blockraft_node_core::packs::pack::scan;
+use blockraft_objects::ObjectStore;
 use futures::{StreamExt, TryStreamExt, stream};
 
 use crate::backup::repository::entries::{Entries, Entry, Order, Sorter};

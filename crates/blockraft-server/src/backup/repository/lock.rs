@@ -11,8 +11,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use blockraft_objects::{ErrorKind, ObjectError, ObjectStore};
 use blockraft_node_core::packs::layout::{list, read};
+use blockraft_objects::{ErrorKind, ObjectError, ObjectStore};
 use bytes::Bytes;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, MissedTickBehavior, interval_at};

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use blockraft_catalog::dump::DumpPage;
-use blockraft_objects::ObjectStore;
-use blockraft_objects_age::{EncryptedObjects, EncryptionKey};
 use blockraft_node_core::packs::layout::{MANIFESTS, Unreadable, list, read};
 use blockraft_node_core::packs::manifest::{self, Backup};
+use blockraft_objects::ObjectStore;
+use blockraft_objects_age::{EncryptedObjects, EncryptionKey};
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt, stream};
 

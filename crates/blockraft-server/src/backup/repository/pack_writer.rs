@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use blockraft_blocks::Block;
-use blockraft_objects::ObjectStore;
 use blockraft_node_core::packs::layout::{PackId, read};
 use blockraft_node_core::packs::pack::OpenPack;
+use blockraft_objects::ObjectStore;
 use tokio::task::JoinSet;
 
 use crate::backup::repository::error::BackupError;

@@ -1,8 +1,8 @@
 //! The restore points in the folder of a cluster. There are many, so only single manifests are read.
 
-use blockraft_objects::ObjectStore;
 use blockraft_node_core::packs::layout::{POINTS, Unreadable, list, read};
 use blockraft_node_core::packs::manifest::{self, Backup};
+use blockraft_objects::ObjectStore;
 
 use crate::backup::repository::error::BackupError;
 

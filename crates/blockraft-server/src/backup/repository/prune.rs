@@ -5,9 +5,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use blockraft_objects_age::SUFFIX;
 use blockraft_node_core::packs::layout::{CATALOGS, INDEXES, MANIFESTS, PACKS, PackId, list};
 use blockraft_node_core::packs::manifest::{self, Backup};
+use blockraft_objects_age::SUFFIX;
 use futures::TryStreamExt;
 
 use crate::backup::repository::clock::now;
@@ -15,8 +15,8 @@ use crate::backup::repository::entries::{Entries, Order, Sorter};
 use crate::backup::repository::error::BackupError;
 use crate::backup::repository::inventory::{Access, Inventory, Pack};
 use crate::backup::repository::lock::{Lock, Purpose, require_unlocked};
-use crate::backup::repository::pack_writer::{Check, PackWriter};
 use crate::backup::repository::opened::Repository;
+use crate::backup::repository::pack_writer::{Check, PackWriter};
 use crate::backup::repository::retention::Retention;
 use crate::backup::repository::swarm_keys;
 

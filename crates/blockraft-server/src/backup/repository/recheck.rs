@@ -7,11 +7,11 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use blockraft_objects::{ErrorKind, ObjectError, ObjectStore};
 use blockraft_node_core::packs::index::Index;
 use blockraft_node_core::packs::layout::read;
 use blockraft_node_core::packs::manifest::Recheck;
 use blockraft_node_core::packs::pack::scan;
+use blockraft_objects::{ErrorKind, ObjectError, ObjectStore};
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 

@@ -1,8 +1,8 @@
 //! The peer and IPNS keys of a backup, which only an encrypted repository stores.
 
-use blockraft_objects::ObjectStore;
 use blockraft_node_core::packs::layout::{CATALOGS, read};
 use blockraft_node_core::packs::manifest::{Backup, digest};
+use blockraft_objects::ObjectStore;
 use blockraft_types::NodeId;
 
 use crate::backup::repository::error::BackupError;

@@ -9,8 +9,8 @@ use crate::backup::repository::error::BackupError;
 use crate::backup::repository::intact::Search;
 use crate::backup::repository::inventory::{Access, Inventory};
 use crate::backup::repository::omitted_keys;
-use crate::backup::repository::recheck::OnUnreadable;
 use crate::backup::repository::opened::{Listing, Repository};
+use crate::backup::repository::recheck::OnUnreadable;
 use crate::backup::repository::restore::OnLack;
 
 /// How much a verification does.

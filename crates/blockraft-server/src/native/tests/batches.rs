@@ -2,8 +2,8 @@
 
 use blockraft_blocks::{Block, HashCode};
 use blockraft_log::MemoryDisk;
-use blockraft_transport::Network;
 use blockraft_protocol::client::{Answer, Consistency, Found, Operation, Response};
+use blockraft_transport::Network;
 use tokio::join;
 
 use super::{answer, ask, config, put, service, service_of, start};

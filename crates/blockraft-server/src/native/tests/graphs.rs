@@ -4,13 +4,13 @@ use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_catalog::settings_records::DENYLIST_PIN;
 use blockraft_catalog::{Label, Notes, PinRoot};
 use blockraft_log::MemoryDisk;
-use blockraft_transport::Network;
-use blockraft_types::{ImportId, LogIndex, Position, Sequence, Turn};
 use blockraft_protocol::client::graph::{CollectPurpose, CollectionMode, NamedPin, PINS_MAX, Pin, PinExtent, Vertex};
 use blockraft_protocol::client::{
     Answer, GiveUpReason, GraphAnswer, GraphChange, GraphOperation, GraphRequest, GraphResponse, Operation, PinOptions,
     ReferenceChange, Refusal, UnpinOptions,
 };
+use blockraft_transport::Network;
+use blockraft_types::{ImportId, LogIndex, Position, Sequence, Turn};
 
 use super::{answer, client, config, put, service, service_of, start, virtual_time};
 use crate::native::Service;

@@ -1,13 +1,13 @@
 //! Mutated requests that the wire format accepts.
 
 use blockraft_blocks::{Block, Codec, HashCode};
-use blockraft_test_inputs::check_parser;
-use blockraft_types::Position;
 use blockraft_protocol::client::graph::CollectPurpose;
 use blockraft_protocol::client::reference::ReferenceChange;
 use blockraft_protocol::client::{
     AnyRequest, Consistency, GraphChange, GraphOperation, GraphRequest, Operation, PinOptions, PinSearch, Request,
 };
+use blockraft_test_inputs::check_parser;
+use blockraft_types::Position;
 use bytes::Bytes;
 use futures::future::join_all;
 

@@ -2,12 +2,12 @@
 
 use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_node::{Node, PinExtent, PinOptions};
-use blockraft_transport::Network;
-use blockraft_types::session::UNANSWERED_MAX;
-use blockraft_types::{Sequence, SessionId, Turn};
 use blockraft_protocol::client::{
     Answer, DeleteOutcome, GiveUpReason, Operation, PutOutcome, Refusal, Response, RetryLaterReason, UnverifiedBlock,
 };
+use blockraft_transport::Network;
+use blockraft_types::session::UNANSWERED_MAX;
+use blockraft_types::{Sequence, SessionId, Turn};
 use bytes::Bytes;
 
 use super::{answer, ask, config, service_of, start, virtual_time};

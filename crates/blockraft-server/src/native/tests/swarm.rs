@@ -10,12 +10,12 @@ use blockraft_node::swarm::{
     BlockSource, Fetched, Publishing, Resolved, Swarm, SwarmConfig, SwarmError, SwarmErrorKind, SwarmKey, SwarmPeer,
     SwarmStatus,
 };
-use blockraft_transport::Network;
-use blockraft_types::NodeId;
 use blockraft_protocol::client::swarm::{
     FetchPhase, FetchStatus, KEYS_MAX, PrivateKey, SwarmAnswer, SwarmFault, SwarmOperation,
 };
 use blockraft_protocol::client::{GiveUpReason, Refusal, Response};
+use blockraft_transport::Network;
+use blockraft_types::NodeId;
 use tokio::sync::watch;
 use tokio::time::Duration;
 

@@ -7,14 +7,14 @@ use std::sync::Arc;
 
 use blockraft_blocks::limits::BLOCK_BYTES_MAX;
 use blockraft_blocks::{Cid, Codec};
-use crate::dag::dag_pb::PbNode;
-use crate::dag::file::{DEPTH_MAX, LINKS_MAX};
-use crate::dag::node::UnixFsNode;
-use crate::dag::unixfs::{UnixFs, UnixFsKind};
 use futures::StreamExt;
 
 use crate::access::BlockAccess;
 use crate::cat::{CatError, cat};
+use crate::dag::dag_pb::PbNode;
+use crate::dag::file::{DEPTH_MAX, LINKS_MAX};
+use crate::dag::node::UnixFsNode;
+use crate::dag::unixfs::{UnixFs, UnixFsKind};
 use crate::offload::{SHORT_BYTES_MAX, offload_if};
 
 /// How a file on the disk relates to the file of a graph.

@@ -14,8 +14,6 @@ use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsE
 use std::path::{Path, PathBuf};
 
 use blockraft_blocks::{Cid, Codec};
-use crate::dag::entry::{Entry, UnsafeName, is_safe_name};
-use crate::dag::metadata::Metadata;
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
@@ -25,6 +23,8 @@ use tokio::task::yield_now;
 
 use crate::access::BlockAccess;
 use crate::cat::{CatError, cat};
+use crate::dag::entry::{Entry, UnsafeName, is_safe_name};
+use crate::dag::metadata::Metadata;
 use crate::disk::free_name::rename_if_free;
 use crate::disk::partial::{Likeness, Partial};
 use crate::disk::stamp::{FolderStamps, early_mode, is_stamped, stamp, stamp_time, unlock_folder};

@@ -6,11 +6,11 @@ use std::os::unix::fs::{FileTypeExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use crate::dag::metadata::Metadata;
-use crate::dag::unixfs::UnixFsTime;
 use bytes::Bytes;
 use thiserror::Error;
 
+use crate::dag::metadata::Metadata;
+use crate::dag::unixfs::UnixFsTime;
 use crate::offload::offload;
 use crate::tree::TreeOptions;
 

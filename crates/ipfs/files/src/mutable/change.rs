@@ -1,7 +1,6 @@
 //! Changes of the mutable folders, as values: a change that lost a race is applied again to the newer root.
 
 use crate::dag::unixfs::UnixFsTime;
-
 use crate::mutable::naming::Naming;
 use crate::mutable::path::FolderPath;
 use crate::mutable::stat::Stat;

@@ -3,14 +3,14 @@
 use std::{fmt, io};
 
 use blockraft_blocks::{Cid, Codec};
-use crate::dag::entry::Entry;
-use crate::dag::unixfs::{UnixFs, UnixFsKind};
 use bytes::Bytes;
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 use tokio::io::AsyncRead;
 
 use crate::access::BlockAccess;
 use crate::cat::cat;
+use crate::dag::entry::Entry;
+use crate::dag::unixfs::{UnixFs, UnixFsKind};
 use crate::list::{ListError, list};
 use crate::mutable::change::{Change, Source, WriteOptions, WrittenFile};
 use crate::mutable::error::FolderError;

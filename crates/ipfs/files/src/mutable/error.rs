@@ -2,12 +2,12 @@
 
 use std::io;
 
-use crate::dag::directory::{EditDirectoryError, ReadDirectoryError};
-use crate::dag::file::ReadFileError;
-use crate::dag::node::ReadNodeError;
 use thiserror::Error;
 
 use crate::access::AccessError;
+use crate::dag::directory::{EditDirectoryError, ReadDirectoryError};
+use crate::dag::file::ReadFileError;
+use crate::dag::node::ReadNodeError;
 use crate::fetch::FetchError;
 use crate::mutable::path::FolderPath;
 

@@ -7,10 +7,6 @@ use std::collections::BTreeMap;
 use std::io;
 
 use blockraft_blocks::{Cid, Codec};
-use crate::dag::dag_pb::PbLink;
-use crate::dag::file::{DEPTH_MAX, ReadFileError};
-use crate::dag::node::UnixFsNode;
-use crate::dag::unixfs::UnixFsKind;
 use bytes::{Bytes, BytesMut};
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
@@ -19,6 +15,10 @@ use tokio::io::AsyncRead;
 use tokio::task::coop::consume_budget;
 
 use crate::access::BlockAccess;
+use crate::dag::dag_pb::PbLink;
+use crate::dag::file::{DEPTH_MAX, ReadFileError};
+use crate::dag::node::UnixFsNode;
+use crate::dag::unixfs::UnixFsKind;
 use crate::mutable::change::WriteOptions;
 use crate::mutable::error::FolderError;
 use crate::mutable::naming::Naming;

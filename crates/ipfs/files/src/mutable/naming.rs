@@ -2,9 +2,10 @@
 
 use blockraft_blocks::cid::CidVersion;
 use blockraft_blocks::{Block, Cid, Codec, HashCode, Multihash};
+use bytes::Bytes;
+
 use crate::dag::profile::{NamedBlock, Profile};
 use crate::dag::recipe::Recipe;
-use bytes::Bytes;
 
 /// How new blocks get their CIDs. New entries inherit the naming of their folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

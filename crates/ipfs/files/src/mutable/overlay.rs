@@ -4,11 +4,11 @@ use std::collections::HashMap;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Cid, Multihash, PutOutcome};
-use crate::dag::dag_pb::PbNode;
-use crate::dag::profile::NamedBlock;
 use parking_lot::Mutex;
 
 use crate::access::{AccessError, BlockAccess};
+use crate::dag::dag_pb::PbNode;
+use crate::dag::profile::NamedBlock;
 use crate::memory_budget::MemoryBudget;
 
 /// Reads see the new blocks. Puts go to the store at once.

@@ -1,14 +1,14 @@
 //! What the root block of an entry tells.
 
 use blockraft_blocks::{Cid, CidTarget, Codec};
+use bytes::Bytes;
+
+use crate::access::BlockAccess;
 use crate::dag::dag_pb::PbNode;
 use crate::dag::metadata::Metadata;
 use crate::dag::node::UnixFsNode;
 use crate::dag::profile::NamedBlock;
 use crate::dag::unixfs::{UnixFs, UnixFsKind};
-use bytes::Bytes;
-
-use crate::access::BlockAccess;
 use crate::fetch::fetch;
 use crate::mutable::error::FolderError;
 use crate::mutable::naming::Naming;

@@ -1,13 +1,13 @@
 //! A root with its new blocks: finds the entry at a path, and replaces that entry up to the root.
 
 use blockraft_blocks::{Cid, Codec};
+use bytes::Bytes;
+
+use crate::access::BlockAccess;
 use crate::dag::directory::{DirectoryEdit, Lookup, ReadDirectoryError};
 use crate::dag::entry::Entry;
 use crate::dag::node::UnixFsNode;
 use crate::dag::unixfs::{UnixFs, UnixFsKind};
-use bytes::Bytes;
-
-use crate::access::BlockAccess;
 use crate::fetch::drive;
 use crate::mutable::error::FolderError;
 use crate::mutable::naming::Naming;

@@ -3,13 +3,13 @@ use std::sync::Mutex;
 use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
 
-use crate::dag::profile::Profile;
 use futures::TryStreamExt;
 use proptest::prelude::*;
 use tokio::io::{AsyncRead, ReadBuf};
 
 use crate::add::{AddError, add, add_file};
 use crate::cat::cat;
+use crate::dag::profile::Profile;
 use crate::tests::store::{Counted, SMALL, run};
 use crate::writing::{BlockSink, Progress, write};
 

@@ -3,11 +3,11 @@ use std::sync::Mutex;
 use std::sync::atomic::Ordering;
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
-use crate::dag::car::{CarEncoder, CarOptions};
-use crate::dag::links::{LinksLimits, links};
 use proptest::prelude::*;
 
 use crate::access::BlockAccess;
+use crate::dag::car::{CarEncoder, CarOptions};
+use crate::dag::links::{LinksLimits, links};
 use crate::export::{BlockRecord, ExportError, export, export_large};
 use crate::import::{ImportError, Imported, import};
 use crate::missing::{MissingError, MissingLimits, missing};

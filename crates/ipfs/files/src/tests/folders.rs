@@ -3,10 +3,10 @@
 use std::fs;
 use std::os::unix::fs::symlink;
 
-use crate::dag::profile::Profile;
 use futures::{FutureExt, poll};
 use tokio::task::yield_now;
 
+use crate::dag::profile::Profile;
 use crate::disk::{Existing, RestoreError, add_path, measure, restore};
 use crate::tests::store::{Counted, SMALL};
 use crate::tree::TreeOptions;

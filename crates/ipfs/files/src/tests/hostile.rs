@@ -1,10 +1,10 @@
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
-use crate::dag::dag_pb::{PbLink, PbNode};
-use crate::dag::unixfs::{UnixFs, UnixFsKind};
 use futures::TryStreamExt;
 use proptest::prelude::*;
 
 use crate::cat::{CatError, cat};
+use crate::dag::dag_pb::{PbLink, PbNode};
+use crate::dag::unixfs::{UnixFs, UnixFsKind};
 use crate::list::list;
 use crate::missing::{MissingLimits, missing};
 use crate::resolve::open;

@@ -1,13 +1,13 @@
 use std::time::Duration;
 
 use blockraft_blocks::{Block, Codec, HashCode};
-use crate::dag::car::{CarEncoder, CarOptions};
-use crate::dag::profile::Profile;
 use futures::future::join_all;
 use futures::{StreamExt, TryStreamExt, poll};
 use tokio::time::{Instant, advance};
 
 use crate::cat::cat;
+use crate::dag::car::{CarEncoder, CarOptions};
+use crate::dag::profile::Profile;
 use crate::download::download;
 use crate::export::{export, export_pieces};
 use crate::import::import;

@@ -4,11 +4,11 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 use std::path::Path;
 
+use rustix::fs::{AtFlags, CWD, Timespec, Timestamps, utimensat};
+
 use crate::dag::metadata::Metadata;
 use crate::dag::profile::Profile;
 use crate::dag::unixfs::UnixFsTime;
-use rustix::fs::{AtFlags, CWD, Timespec, Timestamps, utimensat};
-
 use crate::disk::{Existing, RestoreError, add_path, restore};
 use crate::tests::store::Counted;
 use crate::tree::TreeOptions;

@@ -1,11 +1,11 @@
 //! Writes into the files of mutable folders. `cargo xtask clients` compares the other rules with Kubo.
 
-use crate::dag::metadata::Metadata;
-use crate::dag::profile::Profile;
-use crate::dag::recipe::{Layout, Recipe};
 use futures::TryStreamExt;
 use proptest::prelude::*;
 
+use crate::dag::metadata::Metadata;
+use crate::dag::profile::Profile;
+use crate::dag::recipe::{Layout, Recipe};
 use crate::mutable::{Change, Draft, FolderError, FolderPath, Naming, Source, Stat, WriteOptions};
 use crate::tests::store::{Counted, SMALL, run};
 use crate::{HashOnly, add_file_with, cat};

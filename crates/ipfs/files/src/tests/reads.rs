@@ -1,8 +1,8 @@
-use crate::dag::directory::{DirectoryBuilder, symlink};
-use crate::dag::path::ContentPath;
 use futures::{StreamExt, TryStreamExt};
 
 use crate::cat::cat;
+use crate::dag::directory::{DirectoryBuilder, symlink};
+use crate::dag::path::ContentPath;
 use crate::fetch::FetchError;
 use crate::list::{ListError, list};
 use crate::resolve::{Content, OpenError, ResolvePathError, open, resolve};

@@ -6,10 +6,10 @@ use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 
 use blockraft_blocks::{Cid, HashCode, Multihash};
-use crate::dag::profile::{Leaves, Profile};
 use futures::FutureExt;
 use tempfile::TempDir;
 
+use crate::dag::profile::{Leaves, Profile};
 use crate::disk::{Existing, FileCache, RestoreError, add_path, insert_changed, restore, resume, resume_with};
 use crate::tests::store::{Counted, SMALL};
 use crate::{BlockSink, HashOnly, TreeBuilder, TreeOptions, write};

@@ -3,10 +3,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, MemoryStore, Multihash, PutOutcome};
-use crate::dag::profile::Profile;
 
 use crate::access::{AccessError, BlockAccess, StoreAccess};
 use crate::add::{AddedFile, add};
+use crate::dag::profile::Profile;
 use crate::memory_budget::MemoryBudget;
 
 /// A store in memory that counts requests, and can refuse puts.

@@ -5,9 +5,6 @@ use std::pin::pin;
 use std::sync::mpsc;
 
 use blockraft_blocks::{Block, Codec, HashCode};
-use crate::dag::car::{CarEncoder, CarOptions};
-use crate::dag::file::FileBuilder;
-use crate::dag::profile::Profile;
 use futures::poll;
 use tokio::runtime::Builder;
 use tokio::sync::Semaphore;
@@ -15,6 +12,9 @@ use tokio::task::{spawn_blocking, yield_now};
 
 use crate::access::HashOnly;
 use crate::add::add;
+use crate::dag::car::{CarEncoder, CarOptions};
+use crate::dag::file::FileBuilder;
+use crate::dag::profile::Profile;
 use crate::decoding::{decode_aside, decoding_cost};
 use crate::hashing::{Event, Hashing, Reading, Size};
 use crate::import::{ImportError, import};

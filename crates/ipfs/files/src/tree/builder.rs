@@ -2,13 +2,13 @@
 
 use std::mem;
 
-use crate::dag::directory::{BuiltNode, symlink_with};
-use crate::dag::metadata::Metadata;
 use bytes::Bytes;
 use tokio::runtime::Handle;
 use tokio::task::yield_now;
 
 use crate::add::AddedFile;
+use crate::dag::directory::{BuiltNode, symlink_with};
+use crate::dag::metadata::Metadata;
 use crate::offload::{SHORT_BLOCKS_MAX, SHORT_BYTES_MAX, offload_if};
 use crate::tree::added::{AddedEntry, AddedTree, EntryKind};
 use crate::tree::options::TreeOptions;

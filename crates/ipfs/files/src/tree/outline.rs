@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::{mem, vec};
 
+use bytes::Bytes;
+use thiserror::Error;
+
 use crate::dag::directory::{BuildDirectoryError, DirectoryBuilder};
 use crate::dag::entry::{Entry, UnsafeName, is_safe_name};
 use crate::dag::metadata::Metadata;
 use crate::dag::profile::NamedBlock;
-use bytes::Bytes;
-use thiserror::Error;
-
 use crate::tree::added::{AddedEntry, AddedTree, EntryKind};
 use crate::tree::options::TreeOptions;
 

@@ -4,9 +4,9 @@ use axum::body::Body;
 use axum::http::{StatusCode, header};
 use axum::response::Response;
 use blockraft_blocks::{Cid, Codec};
-use blockraft_files::{Content, cat};
 use blockraft_files::dag::directory::DirectoryNode;
 use blockraft_files::dag::path::ContentPath;
+use blockraft_files::{Content, cat};
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 

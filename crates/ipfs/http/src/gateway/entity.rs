@@ -5,10 +5,10 @@ use std::mem;
 use std::ops::Range;
 
 use blockraft_blocks::{Block, Cid, CidTarget, Codec, Multihash};
-use blockraft_files::{AbsentBlock, AccessError, BlockAccess, Content, FetchError, OpenError, Reservation, open};
 use blockraft_files::dag::directory::{Listing, ReadDirectoryError};
 use blockraft_files::dag::file::{FileReader, ReadFileError};
 use blockraft_files::dag::step::Step;
+use blockraft_files::{AbsentBlock, AccessError, BlockAccess, Content, FetchError, OpenError, Reservation, open};
 use futures::{Stream, stream};
 use thiserror::Error;
 use tokio::task::coop::consume_budget;

@@ -3,8 +3,8 @@
 use axum::http::{StatusCode, header};
 use axum::response::Response;
 use blockraft_blocks::Cid;
-use blockraft_files::{BlockAccess, Content, cat, open};
 use blockraft_files::dag::path::ContentPath;
+use blockraft_files::{BlockAccess, Content, cat, open};
 use bytes::Bytes;
 use futures::TryStreamExt;
 

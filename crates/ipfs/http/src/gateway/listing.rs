@@ -2,8 +2,8 @@
 
 use axum::http::StatusCode;
 use axum::response::Response;
-use blockraft_files::list;
 use blockraft_files::dag::entry::Entry;
+use blockraft_files::list;
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 

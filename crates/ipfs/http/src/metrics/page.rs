@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
-use blockraft_protocol::health::{State, Verdict};
 use blockraft_node::swarm::{FetchCounts, SwarmStatus};
 use blockraft_node::{BucketStatus, CatalogAudit, CertificateEnds, NodeHealth, ScrubStatus, Status, StoreStatus};
-use blockraft_types::Role;
 use blockraft_protocol::client::{Histogram, PutTimes};
+use blockraft_protocol::health::{State, Verdict};
+use blockraft_types::Role;
 
 use crate::dropped_log_lines::dropped_log_lines;
 use crate::metrics::text::{Kind, Page};

@@ -1,8 +1,8 @@
 //! The cluster's health verdict and the members' reports, for the web page.
 
+use blockraft_protocol::client::{Connection, MemberReport};
 use blockraft_protocol::health::{Names, Observations, Verdict, member_problems};
 use blockraft_types::NodeId;
-use blockraft_protocol::client::{Connection, MemberReport};
 use serde_json::{Value, json};
 
 pub(super) fn describe(seen: &Observations, names: &Names) -> Value {

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use axum::response::Response;
 use blockraft_blocks::{Block, Cid, Multihash, PutOutcome};
+use blockraft_files::dag::directory::symlink_with;
 use blockraft_files::{
     AccessError, AddedEntry, BlockAccess, BlockSink, HashOnly, MemoryBudget, TreeBuilder, TreeError, TreeOptions,
     add_file_with, write,
 };
-use blockraft_files::dag::directory::symlink_with;
 use blockraft_node::swarm::{SHARED_PREFIX, Sharing};
 use blockraft_node::{Node, PinExtent, PinOptions, UploadKind};
 use bytes::Bytes;

@@ -4,8 +4,8 @@ use std::collections::HashSet;
 use std::mem;
 
 use axum::response::Response;
-use blockraft_files::{export_pieces, import as read_car};
 use blockraft_files::dag::car::CarOptions;
+use blockraft_files::{export_pieces, import as read_car};
 use blockraft_node::{BucketPhase, PinExtent, UploadKind};
 use futures::StreamExt;
 use serde_json::{Value, json};

@@ -1,12 +1,12 @@
 //! Paths through directories and through the values of blocks.
 
 use blockraft_blocks::{Cid, Codec};
-use blockraft_files::{ResolvePathError, decode_aside, resolve};
 use blockraft_files::dag::codec;
 use blockraft_files::dag::dag_pb::PbNode;
 use blockraft_files::dag::node::UnixFsNode;
 use blockraft_files::dag::path::{ContentPath, ParsePathError, ResolveError};
 use blockraft_files::dag::value::Value;
+use blockraft_files::{ResolvePathError, decode_aside, resolve};
 use blockraft_node::swarm::Swarm;
 use bytes::Bytes;
 

@@ -6,8 +6,8 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use axum::response::Response;
 use blockraft_blocks::Cid;
-use blockraft_files::{AccessError, Content};
 use blockraft_files::dag::path::ContentPath;
+use blockraft_files::{AccessError, Content};
 use bytes::Bytes;
 use flate2::Compression;
 use flate2::write::GzEncoder;

@@ -2,12 +2,12 @@
 
 use axum::response::Response;
 use blockraft_blocks::{Cid, Codec};
-use blockraft_files::{Content, OpenError, Reservation, decode_aside, decoding_cost, list, open, open_with_metadata};
 use blockraft_files::dag::dag_pb::{PbLink, PbNode};
 use blockraft_files::dag::entry::Entry;
 use blockraft_files::dag::links::{LinksLimits, links};
 use blockraft_files::dag::metadata::Metadata;
 use blockraft_files::dag::unixfs::UnixFsTime;
+use blockraft_files::{Content, OpenError, Reservation, decode_aside, decoding_cost, list, open, open_with_metadata};
 use blockraft_input::date;
 use bytes::Bytes;
 use futures::future::ready;

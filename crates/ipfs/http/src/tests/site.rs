@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode, MemoryStore};
 use blockraft_catalog::MemoryTable;
-use blockraft_files::{AddedFile, BlockAccess, add};
 use blockraft_files::dag::car::{CarDecoder, CarItem, CarOptions};
 use blockraft_files::dag::directory::DirectoryBuilder;
 use blockraft_files::dag::entry::Entry;
 use blockraft_files::dag::profile::Profile;
+use blockraft_files::{AddedFile, BlockAccess, add};
 use blockraft_log::MemoryDisk;
 use blockraft_node::{Consistency, Identity, Node, NodeConfig, Parts};
 use blockraft_transport::{Network, Peer};

@@ -108,8 +108,9 @@ async fn a_car_file_has_the_way_first_and_then_as_much_as_the_scope_says() {
     let bytes: Vec<u8> = (0..95).collect();
     let file = site.add(&bytes).await;
     let inner = site.add_directory(SMALL, vec![file.clone().into_entry("file")]).await;
-    let outer =
-        site.add_directory(SMALL, vec![blockraft_files::dag::entry::Entry { name: "in".into(), ..inner.clone() }]).await;
+    let outer = site
+        .add_directory(SMALL, vec![blockraft_files::dag::entry::Entry { name: "in".into(), ..inner.clone() }])
+        .await;
     let (outer, inner, file) = (outer.cid, inner.cid, file.cid);
     let whole = car(&site, &format!("/ipfs/{outer}/in/file?format=car")).await;
     assert_eq!(whole[..3], [outer.clone(), inner.clone(), file.clone()]);

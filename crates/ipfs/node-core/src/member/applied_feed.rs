@@ -6,13 +6,13 @@
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::{CatalogReader, Table};
-use crate::payloads::Input;
-use crate::payloads::ticket::CheckTicket;
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use tracing::error;
 
 use crate::member::payload::BlockPayload;
+use crate::payloads::Input;
+use crate::payloads::ticket::CheckTicket;
 
 /// The sending end, shared by the apply thread and the tasks that look up rows.
 #[derive(Debug)]

@@ -9,7 +9,6 @@ use blockraft_blocks::BlockStore;
 use blockraft_catalog::cold::is_safe_in_bucket;
 use blockraft_catalog::{Catalog, CatalogReader, SessionLimits, SnapshotImporter, Table};
 use blockraft_driver::{Reconciled, reconcile};
-use crate::payloads::{Effect, Exchange, Identity as ExchangeIdentity, Input, Status};
 use blockraft_log::{Anchor, LogState, LogStore};
 use blockraft_types::{ChainDigest, GroupId, HardState, LogIndex, LostTail, Membership, Position};
 use tokio::sync::{mpsc, watch};
@@ -26,6 +25,7 @@ use crate::member::marker_row::needs_no_payload;
 use crate::member::payload::{BlockPayload, MemberPayload};
 use crate::member::replay::{Replay, Spoken, Unstored};
 use crate::member::start_error::StartError;
+use crate::payloads::{Effect, Exchange, Identity as ExchangeIdentity, Input, Status};
 
 /// The identity, the settings and the disks of a member.
 #[derive(Debug)]

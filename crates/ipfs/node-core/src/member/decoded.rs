@@ -12,10 +12,11 @@ use std::sync::Arc;
 use blockraft_blocks::{Block, Multihash, VouchedBlock};
 use blockraft_catalog::batch::{self, DecodeBatchError};
 use blockraft_catalog::{AnyCommand, Command, Request};
-use crate::payloads::Named;
 use blockraft_types::{BodyDigest, Entry, EntryHead, EntryKind};
 use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
+
+use crate::payloads::Named;
 
 /// The decoded body of an entry.
 #[derive(Debug)]

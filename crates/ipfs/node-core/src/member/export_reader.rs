@@ -9,12 +9,12 @@ use std::collections::VecDeque;
 use blockraft_blocks::Multihash;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::{Export, PinRecord, RowError};
-use crate::payloads::{Chunk, Rest};
 use bytes::Bytes;
 
 use crate::member::chunk_extras::ChunkExtras;
 use crate::member::marker_row::marker;
 use crate::member::snapshot::{chunk_of, clients_of};
+use crate::payloads::{Chunk, Rest};
 
 /// Reads the chunks of one export, for one receiver.
 #[derive(Debug)]

@@ -10,9 +10,6 @@ use std::sync::Arc;
 use blockraft_blocks::{Block, HashCode, VouchedBlock};
 use blockraft_core::{LogPoint, ProposalTicket, Snapshot};
 use blockraft_driver::gate::{Admission, AppendGate, GateChanges, GateRefusal, HeldChange, LogEvent};
-use crate::payloads::effect::ProposalRefusal;
-use crate::payloads::payload::{EntryNames, Named};
-use crate::payloads::{Effect, Exchange, Input, Manifest};
 use blockraft_types::{Entry, LogIndex, Position};
 use bytes::Bytes;
 use tokio::sync::{mpsc, watch};
@@ -21,6 +18,9 @@ use tracing::{error, info, warn};
 use crate::member::decoded::{Decoded, DecodedBodies};
 use crate::member::inline_pending::InlinePending;
 use crate::member::payload::{BlockPayload, MemberPayload};
+use crate::payloads::effect::ProposalRefusal;
+use crate::payloads::payload::{EntryNames, Named};
+use crate::payloads::{Effect, Exchange, Input, Manifest};
 
 /// The implementation of the driver's gate by the data plane.
 ///

@@ -9,7 +9,6 @@ use blockraft_catalog::{
     StepLimits, Table,
 };
 use blockraft_driver::state_machine::{ApplyError, BackgroundFlush, FlushError, InstallError, StateMachine};
-use crate::payloads::Input;
 use blockraft_log::Anchor;
 use blockraft_types::{Entry, LogIndex};
 
@@ -17,6 +16,7 @@ use crate::member::applied_feed::AppliedFeed;
 use crate::member::decoded::{Decoded, DecodedBodies};
 use crate::member::inline_pending::InlinePending;
 use crate::member::payload::{BlockPayload, MemberPayload};
+use crate::payloads::Input;
 
 /// The catalog, owned by the driver.
 ///

@@ -5,9 +5,10 @@
 
 use blockraft_blocks::{HashCode, Multihash};
 use blockraft_catalog::cold::is_left_in_bucket;
-use crate::payloads::{ManifestRow, Named};
 use blockraft_types::Position;
 use bytes::Bytes;
+
+use crate::payloads::{ManifestRow, Named};
 
 /// The marker behind the first `records` records.
 pub(crate) fn marker(records: u64) -> ManifestRow {

@@ -2,6 +2,7 @@
 
 use blockraft_blocks::block::VerifyError;
 use blockraft_blocks::{Block, Multihash, VouchedBlock};
+
 use crate::payloads::Payload;
 
 /// A handle that can be made from an inlined block: a [`VouchedBlock`], or a [`BlockPayload`] where every block is

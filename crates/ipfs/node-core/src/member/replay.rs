@@ -8,14 +8,14 @@ use std::sync::Arc;
 use blockraft_blocks::store::ReadError as StoreReadError;
 use blockraft_blocks::{BlockStore, Lookup, Multihash, VouchedBlock};
 use blockraft_catalog::{CatalogReader, Table};
-use crate::payloads::payload::Named;
-use crate::payloads::{Exchange, Input};
 use blockraft_log::{LogReader, LogState, ReadError};
 use blockraft_types::{Entry, GroupId, LogIndex};
 
 use crate::member::decoded::Decoded;
 use crate::member::inline_pending::InlinePending;
 use crate::member::payload::MemberPayload;
+use crate::payloads::payload::Named;
+use crate::payloads::{Exchange, Input};
 
 /// The source and the receivers of a replay.
 #[derive(Debug)]

@@ -9,15 +9,15 @@ use blockraft_catalog::{
     CarriedBond, Clients, Export, ExportPage, ExportRow, Manifest as CatalogManifest, Row, RowError,
     SnapshotImportError, SnapshotImporter, Table,
 };
-use crate::payloads::{Chunk, Input, Manifest, ManifestRow, Named, Rest, Sealed};
-use blockraft_types::{LogIndex, Membership};
 use blockraft_protocol::snapshot::{DecodeRowsError, SnapshotRow, decode_rows};
+use blockraft_types::{LogIndex, Membership};
 use bytes::Bytes;
 use thiserror::Error;
 use tracing::warn;
 
 use crate::member::chunk_extras::ChunkExtras;
 use crate::member::marker_row::{is_marker, names_marker};
+use crate::payloads::{Chunk, Input, Manifest, ManifestRow, Named, Rest, Sealed};
 
 /// The first rows of `page` that fit into a chunk.
 ///

@@ -5,12 +5,12 @@ use blockraft_driver::ReconcileError;
 use blockraft_driver::driver::StartError as DriverStartError;
 use blockraft_driver::log_thread::StartLogError;
 use blockraft_driver::rollback_check::RolledBack;
-use crate::payloads::config::ConfigError;
 use blockraft_log::{CreateGroupError, LoadError, ReadError};
 use blockraft_types::{ChainDigest, GroupId, LogIndex, NodeId};
 use thiserror::Error;
 
 use crate::member::lost_tail::LostTailError;
+use crate::payloads::config::ConfigError;
 
 /// Why a node didn't start.
 #[derive(Debug, Error)]

@@ -16,13 +16,13 @@ use blockraft_catalog::cold::Place;
 use blockraft_catalog::{
     AnyCommand, AnyOutcome, Command, ForeignOutcome, GraphOutcome, Outcome, PutOutcome, Request, Settled, TurnRefusal,
 };
-use crate::payloads::effect::PutFailure;
 use blockraft_types::frames::node::NotProposed;
 use blockraft_types::{NodeId, Position, Turn};
 
 use crate::member::config::NodeLimits;
 use crate::member::freshness::Moment;
 use crate::member::write_error::{Obstacle, WriteError};
+use crate::payloads::effect::PutFailure;
 
 /// The progress of a write.
 #[derive(Clone, Debug)]

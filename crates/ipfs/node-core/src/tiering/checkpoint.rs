@@ -12,12 +12,12 @@ mod survey;
 
 use blockraft_catalog::cold::{Backfill, Checkpoint, CheckpointState, ColdChange, HistoryChange, Phase, Stamp};
 use blockraft_objects::ErrorKind;
-use crate::packs::chunk;
-use crate::packs::layout::CATALOGS;
-use crate::packs::manifest::{self, Backup};
 use bytes::Bytes;
 use tracing::{info, warn};
 
+use crate::packs::chunk;
+use crate::packs::layout::CATALOGS;
+use crate::packs::manifest::{self, Backup};
 use crate::tiering::checkpoint::survey::Survey;
 use crate::tiering::draft::Draft;
 use crate::tiering::error::{ColdError, Refusals};

@@ -7,10 +7,10 @@
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::cold::{PackState, Stamp, Tier};
+
 use crate::packs::chunk;
 use crate::packs::layout::{CATALOGS, INDEXES, MANIFESTS, MOVE_NOTICE, PACKS, POINTS, PackId};
 use crate::packs::manifest::{self, Backup};
-
 use crate::tiering::error::ColdError;
 use crate::tiering::folder::{Folder, checkpoint_id, object_of};
 use crate::tiering::work::Round;

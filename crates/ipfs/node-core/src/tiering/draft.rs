@@ -2,13 +2,13 @@
 
 use blockraft_catalog::cold::{Placed, Stamp};
 use blockraft_catalog::{CatalogState, RowError};
-use crate::packs::chunk;
-use crate::packs::manifest::{self, Backup};
 use bytes::Bytes;
 use futures::future::join_all;
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
 
+use crate::packs::chunk;
+use crate::packs::manifest::{self, Backup};
 use crate::tiering::error::ColdError;
 use crate::tiering::gather::{ASKED_MAX, Batches};
 use crate::tiering::host::CheckpointPart;

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use blockraft_catalog::cold::{CheckpointState, HistoryChange, Point, Stamp, Tier};
+
 use crate::packs::layout::{CATALOGS, MANIFESTS, POINTS};
 use crate::packs::manifest;
-
 use crate::tiering::error::{ColdError, Refusals};
 use crate::tiering::folder::{Folder, checkpoint_id};
 use crate::tiering::parents::read_manifest;

@@ -14,12 +14,12 @@ use std::sync::Arc;
 use blockraft_catalog::Label;
 use blockraft_catalog::cold::{Checkpoint, Epoch, Pack, Stamp, Tier};
 use blockraft_objects::{ErrorKind, ObjectError, ObjectStore};
-use crate::packs::layout::{self, CATALOGS, CLUSTER_MARKER, HOLDERS, INDEXES, MANIFESTS, PACKS, POINTS, PackId};
-use crate::packs::{forks, manifest};
 use blockraft_types::{ClusterId, NodeId};
 use bytes::Bytes;
 use futures::TryFutureExt;
 
+use crate::packs::layout::{self, CATALOGS, CLUSTER_MARKER, HOLDERS, INDEXES, MANIFESTS, PACKS, POINTS, PackId};
+use crate::packs::{forks, manifest};
 use crate::tiering::error::ColdError;
 
 /// The objects of one attachment. Keys are relative to the folder.

@@ -12,12 +12,12 @@
 use std::collections::BTreeMap;
 
 use blockraft_catalog::cold::{Epoch, Tier};
+use bytes::Bytes;
+
 use crate::packs::chunk;
 use crate::packs::forks::{FORKS, adoption_key, fork_key, origins, parse_fork};
 use crate::packs::layout::{CATALOGS, MANIFESTS, POINTS};
 use crate::packs::manifest::{self, Backup};
-use bytes::Bytes;
-
 use crate::tiering::error::ColdError;
 use crate::tiering::folder::{Folder, epoch_of};
 

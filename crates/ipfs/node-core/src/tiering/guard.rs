@@ -25,11 +25,11 @@ use std::collections::BTreeMap;
 
 use blockraft_catalog::Label;
 use blockraft_catalog::cold::{Epoch, Tier};
+use futures::future::try_join4;
+
 use crate::packs::forks::adoption_key;
 use crate::packs::layout::{MANIFESTS, POINTS};
 use crate::packs::manifest;
-use futures::future::try_join4;
-
 use crate::tiering::error::ColdError;
 use crate::tiering::folder::{Folder, epoch_of, unless_absent};
 use crate::tiering::ownership::Ownership;

@@ -7,10 +7,10 @@
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::cold::{Amount, ColdChange, Offsets, Place, Stamp, Tier};
-use crate::packs::index::Index;
-use crate::packs::layout::{INDEXES, PACKS, PackId};
 use futures::{StreamExt, TryStreamExt, stream};
 
+use crate::packs::index::Index;
+use crate::packs::layout::{INDEXES, PACKS, PackId};
 use crate::tiering::error::ColdError;
 use crate::tiering::folder::origin_of;
 use crate::tiering::host::Host;

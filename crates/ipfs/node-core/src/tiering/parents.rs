@@ -16,11 +16,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_objects::ErrorKind;
+use tracing::warn;
+
 use crate::packs::chunk;
 use crate::packs::layout::{CATALOGS, MANIFESTS, POINTS};
 use crate::packs::manifest::{self, Backup, Layer};
-use tracing::warn;
-
 use crate::tiering::error::ColdError;
 use crate::tiering::folder::{Folder, checkpoint_id};
 use crate::tiering::work::Round;

@@ -40,9 +40,9 @@
 use core::time::Duration;
 
 use blockraft_catalog::cold::{ColdChange, HistoryChange, Stamp};
-use crate::packs::manifest::{self, Backup};
 use tracing::debug;
 
+use crate::packs::manifest::{self, Backup};
 use crate::tiering::draft::Draft;
 use crate::tiering::error::ColdError;
 use crate::tiering::work::Round;

@@ -13,12 +13,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::cold::{ColdChange, Epoch, Pack, PackState, Place, Stamp, Tier};
-use crate::packs::index::Index;
-use crate::packs::layout::{CATALOGS, INDEXES, MANIFESTS, PACKS, POINTS, PackId};
-use crate::packs::manifest;
 use blockraft_types::LogIndex;
 use tracing::{info, warn};
 
+use crate::packs::index::Index;
+use crate::packs::layout::{CATALOGS, INDEXES, MANIFESTS, PACKS, POINTS, PackId};
+use crate::packs::manifest;
 use crate::tiering::error::{ColdError, Refusals};
 use crate::tiering::expiry::unused_chunks;
 use crate::tiering::folder::{Folder, checkpoint_id, epoch_of, object_of, origin_of, pack_key};

@@ -22,12 +22,12 @@ use std::collections::BTreeSet;
 
 use blockraft_catalog::Label;
 use blockraft_catalog::cold::{ColdChange, Epoch};
-use crate::packs::forks::{FORKS, origins, parse_fork};
-use crate::packs::layout::{CATALOGS, CLUSTER_MARKER, HOLDERS, MANIFESTS, PACKS, POINTS, PackId};
-use crate::packs::manifest;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 
+use crate::packs::forks::{FORKS, origins, parse_fork};
+use crate::packs::layout::{CATALOGS, CLUSTER_MARKER, HOLDERS, MANIFESTS, PACKS, POINTS, PackId};
+use crate::packs::manifest;
 use crate::tiering::error::ColdError;
 use crate::tiering::folder::{CALL, Folder, PROBES, epoch_of, origin_of};
 

@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use blockraft_blocks::{Block, HashCode, Multihash};
 use blockraft_catalog::cold::{Amount, ColdChange, Offsets, Pack, Stamp, Tier};
-use crate::packs::index::Index;
-use crate::packs::pack::{BLOCKS_MAX, HEAD_BYTES_MAX, OpenPack};
 use bytes::Bytes;
 use parking_lot::Mutex;
 
+use crate::packs::index::Index;
+use crate::packs::pack::{BLOCKS_MAX, HEAD_BYTES_MAX, OpenPack};
 use crate::tiering::error::ColdError;
 use crate::tiering::folder::{Folder, object_of};
 use crate::tiering::host::Host;

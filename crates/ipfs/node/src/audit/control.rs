@@ -4,8 +4,8 @@ use blockraft_catalog::audit::GraphCheck;
 use blockraft_catalog::{GraphCommand, GraphOutcome, Missing, ReferenceChange, Vertex};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_error::WriteError;
-use blockraft_types::NodeId;
 use blockraft_protocol::client::{AuditScope, CatalogAudit};
+use blockraft_types::NodeId;
 
 use crate::audit::records::Records;
 use crate::node::Node;

@@ -5,8 +5,8 @@ use std::sync::{Arc, OnceLock, Weak, mpsc};
 
 use blockraft_catalog::audit::AuditError;
 use blockraft_catalog::{CatalogReader, Table};
-use blockraft_types::LogIndex;
 use blockraft_protocol::client::{AuditFinding, AuditScope};
+use blockraft_types::LogIndex;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tracing::{error, warn};

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::audit::{AUDIT_ALARM, AUDIT_REFERENCES, AUDIT_ROUND};
 use blockraft_catalog::{AsOf, CatalogReader, Label, Reference, ReferenceChange, RowError, Table, Target};
-use blockraft_types::{LogIndex, NodeId};
 use blockraft_protocol::client::{AuditFinding, AuditScope, CatalogAlarm, CatalogAudit};
+use blockraft_types::{LogIndex, NodeId};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 

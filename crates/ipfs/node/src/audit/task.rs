@@ -11,8 +11,8 @@ use core::error::Error;
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_types::{NodeId, Role};
 use blockraft_protocol::client::{AuditFinding, AuditScope, CatalogAudit};
+use blockraft_types::{NodeId, Role};
 use tokio::time::{Instant, timeout};
 use tracing::{debug, error, info};
 

@@ -7,10 +7,10 @@ use blockraft_blocks::{Block, HashCode, MemoryStore};
 use blockraft_catalog::{ClusterVersion, MemoryTable, Table};
 use blockraft_log::MemoryDisk;
 use blockraft_node_core::member::config::{Identity, NodeConfig};
+use blockraft_protocol::client::{AuditFinding, AuditScope, CatalogAlarm, CatalogAudit, DumpOperation};
 use blockraft_table::{Change, KeyRange, WriteBatch};
 use blockraft_transport::{Network, Peer, Transport};
 use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
-use blockraft_protocol::client::{AuditFinding, AuditScope, CatalogAlarm, CatalogAudit, DumpOperation};
 use futures::future::join_all;
 
 use crate::audit::records::fault_among;

@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use blockraft_catalog::cold::{ColdChange, ColdCommand, Pack, Phase, Stamp, Tier};
 use blockraft_catalog::{Label, RowError};
-use blockraft_node_core::tiering::{ColdError, ColdPolicy, Folder, Rows};
 use blockraft_input::shell::ShellCommand;
 use blockraft_node_core::member::consistency::Consistency;
-use blockraft_types::NodeId;
+use blockraft_node_core::tiering::{ColdError, ColdPolicy, Folder, Rows};
 use blockraft_protocol::client::{BucketOperation, BucketStatus};
+use blockraft_types::NodeId;
 use futures::future::{BoxFuture, join};
 use thiserror::Error;
 use tokio::time::{Instant, sleep, timeout};

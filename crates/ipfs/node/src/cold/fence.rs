@@ -8,9 +8,9 @@ use std::sync::{Arc, OnceLock, Weak};
 
 use blockraft_catalog::cold::Tier;
 use blockraft_catalog::{AnyCommand, GraphCommand, Request, batch};
-use blockraft_node_core::tiering::{Gauge, Rows};
 use blockraft_log::LogReader;
 use blockraft_node_core::member::write_error::{Obstacle, WriteError};
+use blockraft_node_core::tiering::{Gauge, Rows};
 use blockraft_types::{GroupId, LogIndex};
 use tokio::time::{Instant, timeout, timeout_at};
 

@@ -9,13 +9,13 @@ use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::{Block, Lookup, Multihash, Page, VouchedBlock};
 use blockraft_catalog::cold::{ColdCommand, Stamp, Tier};
 use blockraft_catalog::{GraphCommand, GraphOutcome, ReferenceChange, RowError};
+use blockraft_node_core::member::config::Identity;
+use blockraft_node_core::payloads::Exchange;
+use blockraft_node_core::payloads::ticket::CheckTicket;
 use blockraft_node_core::tiering::{
     CheckpointPart, Chores, ColdError, ColdPolicy, Folder, Host, Member, PackSource, Rows, checkpoint_parts,
     increment_parts,
 };
-use blockraft_node_core::payloads::Exchange;
-use blockraft_node_core::payloads::ticket::CheckTicket;
-use blockraft_node_core::member::config::Identity;
 use blockraft_types::{ClusterId, LogIndex, NodeId, Role};
 use futures::future::join;
 use futures::stream::{self, BoxStream};

@@ -7,8 +7,8 @@ use blockraft_catalog::{
 };
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_error::WriteError;
-use blockraft_types::{ImportId, Turn};
 use blockraft_protocol::client::OpenImport;
+use blockraft_types::{ImportId, Turn};
 use thiserror::Error;
 use tokio::time::sleep;
 use tracing::{info, warn};

@@ -11,8 +11,8 @@ use blockraft_blocks::Multihash;
 use blockraft_catalog::ClusterVersion;
 use blockraft_catalog::{AsOf, CatalogReader, Owner, RowPage, Waste};
 use blockraft_node_core::member::consistency::Consistency;
-use blockraft_types::LogIndex;
 use blockraft_protocol::client::graph::Sweep;
+use blockraft_types::LogIndex;
 
 use crate::gc::sweep::{CollectError, Collected};
 use crate::node::Node;

@@ -13,9 +13,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use blockraft_driver::InForce;
+use blockraft_protocol::client::ClusterTime;
 use blockraft_transport::Transport;
 use blockraft_types::NodeId;
-use blockraft_protocol::client::ClusterTime;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};

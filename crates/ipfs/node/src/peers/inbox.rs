@@ -8,13 +8,13 @@
 use std::sync::Arc;
 
 use blockraft_blocks::VouchedBlock;
-use blockraft_node_core::payloads::Input;
-use blockraft_node_core::payloads::message::BulkHeader;
-use blockraft_types::frames::frame;
 use blockraft_node_core::member::decoded::DecodedBodies;
 use blockraft_node_core::member::snapshot::received_chunk;
+use blockraft_node_core::payloads::Input;
+use blockraft_node_core::payloads::message::BulkHeader;
 use blockraft_peers::Work;
 use blockraft_transport::{Bulk, Incoming, Peer, Transport};
+use blockraft_types::frames::frame;
 use blockraft_types::{BodyDigest, EntryKind, Message, NodeId};
 use bytes::Bytes;
 use tracing::{trace, warn};

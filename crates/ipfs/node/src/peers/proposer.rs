@@ -4,13 +4,13 @@ use std::sync::{Arc, Weak};
 
 use blockraft_blocks::Block;
 use blockraft_catalog::ClusterVersion;
-use blockraft_node_core::tiering::Rows;
 use blockraft_driver::forwarding::Route;
-use blockraft_types::frames::node::NotProposed;
 use blockraft_node_core::member::decoded::{Decoded, DecodedBodies};
 use blockraft_node_core::member::forwarding::BatchFate;
+use blockraft_node_core::tiering::Rows;
 use blockraft_peers::{Forwarded, Repeat};
 use blockraft_types::Term;
+use blockraft_types::frames::node::NotProposed;
 use bytes::Bytes;
 use tokio::sync::OwnedSemaphorePermit;
 

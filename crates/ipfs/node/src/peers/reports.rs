@@ -1,9 +1,9 @@
 //! Requests for the members' reports, and their responses, on the control lane.
 
+use blockraft_protocol::client::MemberReport;
+use blockraft_types::NodeId;
 use blockraft_types::frames::Kind;
 use blockraft_types::frames::frame::{self, DecodeError, EncodeError};
-use blockraft_types::NodeId;
-use blockraft_protocol::client::MemberReport;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -73,8 +73,8 @@ pub(crate) const REQUESTS_MAX: usize = 64;
 
 #[cfg(test)]
 mod tests {
-    use blockraft_types::{ClusterId, Incarnation, NodeId};
     use blockraft_protocol::client::{MemberReport, NodeStatus};
+    use blockraft_types::{ClusterId, Incarnation, NodeId};
 
     use super::{ReportMail, encode};
 

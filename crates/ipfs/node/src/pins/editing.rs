@@ -3,8 +3,8 @@
 use blockraft_blocks::Cid;
 use blockraft_catalog::notes::parse_id;
 use blockraft_catalog::{GraphOutcome, NewPin, Owner, PinId, PinNames, PinRoot, PinUpdate, RequestCommand};
-use blockraft_types::Turn;
 use blockraft_protocol::client::{PinEdit, PinOptions};
+use blockraft_types::Turn;
 
 use crate::answer::Answer;
 use crate::node::Node;

@@ -6,7 +6,9 @@ use std::sync::{Arc, Weak};
 use async_trait::async_trait;
 use blockraft_catalog::ClusterVersion;
 use blockraft_catalog::{GraphCommand, GraphOutcome, Links, PinId, Vertex};
-use blockraft_node_core::keeper::{ClockHost, Filled, Host, KeeperError, Replica, Rows, expire_pins, lead, report_clock};
+use blockraft_node_core::keeper::{
+    ClockHost, Filled, Host, KeeperError, Replica, Rows, expire_pins, lead, report_clock,
+};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_error::WriteError;
 use blockraft_types::{Membership, NodeId, Role};

@@ -7,8 +7,8 @@ use blockraft_catalog::{
     GraphOutcome, Label, LifetimeCommand, ReferenceChange, RequestCommand, Retention, Target, VERSIONS_MAX,
 };
 use blockraft_node_core::member::consistency::Consistency;
-use blockraft_types::{Position, Turn};
 use blockraft_protocol::client::{PinOptions, UnpinOptions};
+use blockraft_types::{Position, Turn};
 
 use crate::answer::Answer;
 use crate::node::Node;

@@ -7,8 +7,8 @@ use blockraft_catalog::notes::{NOTES_BYTES_MAX, NOTES_MAX};
 use blockraft_catalog::settings_records::DENYLIST_PIN;
 use blockraft_catalog::{FOLDERS_PIN, Label, Notes, ORDER_NOTE, PinId, PinRoot};
 use blockraft_node_core::member::write_error::WriteError;
-use blockraft_types::LogIndex;
 use blockraft_protocol::client::graph::PinExtent;
+use blockraft_types::LogIndex;
 use thiserror::Error;
 
 use crate::pins::graph::PinError;

@@ -7,10 +7,10 @@ use async_trait::async_trait;
 use blockraft_blocks::Cid;
 use blockraft_catalog::{Lack, Outcome, Owner, PinRoot, ReferenceChange, RequestCommand};
 use blockraft_files::{Keeper, inlines_links};
-use blockraft_types::{ImportId, Position, Turn};
 use blockraft_protocol::client::graph::PinExtent;
 use blockraft_protocol::client::owner::OWNERS_MAX;
 use blockraft_protocol::client::{OwnRemoval, PinOptions, PinOutcome, UnpinOptions};
+use blockraft_types::{ImportId, Position, Turn};
 use tokio::time::Instant;
 
 use crate::answer::{Answer, Written};

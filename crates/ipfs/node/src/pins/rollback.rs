@@ -14,8 +14,8 @@ use blockraft_catalog::{
 };
 use blockraft_node_core::keeper::Rows;
 use blockraft_node_core::member::write_error::WriteError;
-use blockraft_types::{Position, Turn};
 use blockraft_protocol::client::PinOptions;
+use blockraft_types::{Position, Turn};
 use futures::future::BoxFuture;
 
 use crate::node::Node;

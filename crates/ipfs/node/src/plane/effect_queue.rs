@@ -6,11 +6,11 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
 use blockraft_blocks::{Multihash, VouchedBlock};
+use blockraft_node_core::member::pacing::rounds::SMALL_BYTES_MAX;
 use blockraft_node_core::payloads::Effect;
 use blockraft_node_core::payloads::effect::Space;
 use blockraft_node_core::payloads::message::Message;
 use blockraft_node_core::payloads::ticket::{PutId, ServeTicket};
-use blockraft_node_core::member::pacing::rounds::SMALL_BYTES_MAX;
 use blockraft_types::{NodeId, RemoteTicket};
 use parking_lot::Mutex;
 use tokio::sync::mpsc;

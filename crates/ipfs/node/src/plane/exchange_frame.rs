@@ -4,9 +4,9 @@ use core::ops::RangeInclusive;
 
 use blockraft_blocks::{Multihash, VouchedBlock};
 use blockraft_node_core::payloads::message::{BulkHeader, Message};
+use blockraft_types::RemoteTicket;
 use blockraft_types::frames::Kind;
 use blockraft_types::frames::frame::{self, DecodeError, EncodeError, PRELUDE_BYTES};
-use blockraft_types::RemoteTicket;
 use bytes::{Bytes, BytesMut};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};

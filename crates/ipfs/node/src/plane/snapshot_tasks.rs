@@ -8,10 +8,10 @@ use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::{CatalogReader, RowError, SnapshotImporter, Table};
-use blockraft_node_core::payloads::ticket::ExportTicket;
-use blockraft_node_core::payloads::{Chunk, Input};
 use blockraft_node_core::member::export_reader::ExportReader;
 use blockraft_node_core::member::snapshot::{Job, manifest_of, perform};
+use blockraft_node_core::payloads::ticket::ExportTicket;
+use blockraft_node_core::payloads::{Chunk, Input};
 use blockraft_types::Membership;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};

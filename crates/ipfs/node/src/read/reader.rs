@@ -12,13 +12,13 @@ use blockraft_catalog::cold::Place;
 use blockraft_catalog::{
     AsOf, CatalogReader, Completeness, Missing, PinId, PinPage, Row, RowError, RowPage, Table, Vertex,
 };
-use blockraft_node_core::payloads::Input;
 use blockraft_node_core::member::config::NodeLimits;
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::freshness::{Freshness, Moment};
 use blockraft_node_core::member::inline_pending::InlinePending;
 use blockraft_node_core::member::read_course::{Found, ReadCourse, Sight, Step, Want};
 use blockraft_node_core::member::write_course::Copy;
+use blockraft_node_core::payloads::Input;
 use blockraft_peers::{ReadIndexAsker, ReadIndexFailure, RemovalFence};
 use blockraft_types::{LogIndex, Position};
 use futures::future::{BoxFuture, join_all};

@@ -10,14 +10,14 @@ use blockraft_blocks::{Block, HashCode, MemoryStore};
 use blockraft_catalog::MemoryTable;
 use blockraft_driver::StopReason;
 use blockraft_driver::config::CompactionPolicy;
-use blockraft_types::frames::Kind;
-use blockraft_types::frames::frame;
-use blockraft_types::frames::node::{self, ChangeMembers, ChangeMembersResult, NodeMessage, RecallReply};
 use blockraft_log::MemoryDisk;
 use blockraft_node_core::member::config::{Identity, NodeConfig};
 use blockraft_node_core::member::start_error::StartError;
 use blockraft_node_core::member::write_error::WriteError;
 use blockraft_transport::{Incoming, Network, Peer, Transport};
+use blockraft_types::frames::Kind;
+use blockraft_types::frames::frame;
+use blockraft_types::frames::node::{self, ChangeMembers, ChangeMembersResult, NodeMessage, RecallReply};
 use blockraft_types::{
     BootNonce, ClusterId, GroupId, Incarnation, LogIndex, Membership, MembershipChange, NodeId, RemoteTicket, Term,
 };

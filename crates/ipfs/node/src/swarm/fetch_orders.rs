@@ -8,8 +8,8 @@ use blockraft_blocks::Cid;
 use blockraft_catalog::PinId;
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_error::WriteError;
-use blockraft_types::NodeId;
 use blockraft_protocol::client::PinOptions;
+use blockraft_types::NodeId;
 use thiserror::Error;
 use tokio::time::timeout;
 

@@ -2,8 +2,8 @@
 
 use blockraft_catalog::{Label, Reserved};
 use blockraft_node_core::member::consistency::Consistency;
-use blockraft_types::NodeId;
 use blockraft_protocol::client::{KeyReport, LackingKey};
+use blockraft_types::NodeId;
 use multibase::Base;
 use tokio::sync::mpsc;
 use tokio::time::timeout;

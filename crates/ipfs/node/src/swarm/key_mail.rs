@@ -3,12 +3,12 @@
 use core::time::Duration;
 use std::collections::BTreeMap;
 
-use blockraft_types::frames::Kind;
-use blockraft_types::frames::frame::{self, DecodeError, EncodeError};
-use blockraft_transport::Transport;
-use blockraft_types::NodeId;
 use blockraft_protocol::client::KeyReport;
 use blockraft_protocol::client::swarm::PrivateKey;
+use blockraft_transport::Transport;
+use blockraft_types::NodeId;
+use blockraft_types::frames::Kind;
+use blockraft_types::frames::frame::{self, DecodeError, EncodeError};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};

@@ -1,7 +1,7 @@
 //! Requests about a cluster's bucket, and its status.
 
-use blockraft_types::frames::bounded;
 use blockraft_types::NodeId;
+use blockraft_types::frames::bounded;
 use serde::{Deserialize, Serialize};
 
 /// A request about the bucket. Each is answered with the [status](BucketStatus) after it, and may be repeated.

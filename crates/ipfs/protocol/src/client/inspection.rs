@@ -1,8 +1,8 @@
 //! Requests to one particular node: for its health, steps of a scrub, its use of the bucket, and leadership transfer.
 
 use blockraft_blocks::Multihash;
-use blockraft_types::frames::bounded;
 use blockraft_types::NodeId;
+use blockraft_types::frames::bounded;
 use serde::{Deserialize, Serialize};
 
 use crate::client::audit::{AuditScope, CatalogAudit};

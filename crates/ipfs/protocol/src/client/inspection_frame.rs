@@ -1,8 +1,8 @@
 //! The frames of inspections and of their answers.
 
+use blockraft_types::Position;
 use blockraft_types::frames::frame::{self, DecodeError, EncodeError, Frame};
 use blockraft_types::frames::kind::Kind;
-use blockraft_types::Position;
 use bytes::Bytes;
 
 use crate::client::inspection::{Inspection, InspectionAnswer};

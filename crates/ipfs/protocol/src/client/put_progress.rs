@@ -1,9 +1,9 @@
 //! The request for the progress of a slow put, and the answer.
 
 use blockraft_blocks::Multihash;
+use blockraft_types::Position;
 use blockraft_types::frames::frame::{self, DecodeError, EncodeError, Frame};
 use blockraft_types::frames::kind::Kind;
-use blockraft_types::Position;
 use bytes::Bytes;
 
 use crate::client::limits::BLOCKS_MAX;

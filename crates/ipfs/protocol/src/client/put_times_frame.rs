@@ -3,9 +3,9 @@
 //! The two have types of their own beside [`Request`](crate::client::Request) and
 //! [`Response`](crate::client::Response), which reads a refusal.
 
+use blockraft_types::Position;
 use blockraft_types::frames::frame::{self, DecodeError, EncodeError, Frame};
 use blockraft_types::frames::kind::Kind;
-use blockraft_types::Position;
 use bytes::Bytes;
 
 use crate::client::put_times::{Histogram, PutTimes, STAGE_BYTES_MAX, STAGES_MAX, StageTimes};

@@ -1,8 +1,8 @@
 //! Named references to CIDs.
 
 use blockraft_blocks::Cid;
-use blockraft_types::frames::bounded;
 use blockraft_types::Position;
+use blockraft_types::frames::bounded;
 use serde::{Deserialize, Serialize};
 
 use crate::client::cid_bytes;

@@ -3,8 +3,8 @@
 //! The order of the fields is part of the wire format. The last fields travel in a byte string, the extension, so that a
 //! later release can append more.
 
-use blockraft_types::frames::bounded;
 use blockraft_types::NodeId;
+use blockraft_types::frames::bounded;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 

@@ -3,8 +3,8 @@
 use core::fmt;
 
 use blockraft_blocks::Cid;
-use blockraft_types::frames::bounded;
 use blockraft_types::NodeId;
+use blockraft_types::frames::bounded;
 use serde::{Deserialize, Serialize};
 
 use crate::client::cid_bytes;

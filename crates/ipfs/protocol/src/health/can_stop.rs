@@ -1,8 +1,8 @@
 //! Whether stopping a member makes anything worse.
 
 use blockraft_types::{LogIndex, NodeId, Role};
-use crate::client::{GroupStatus, MemberKind};
 
+use crate::client::{GroupStatus, MemberKind};
 use crate::health::diagnosis::{member_problems, misses_packed_blocks};
 use crate::health::keys::{first_and_count, unreplicated_keys};
 use crate::health::names::Names;

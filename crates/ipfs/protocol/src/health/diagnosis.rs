@@ -4,8 +4,8 @@ use core::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use blockraft_types::{NodeId, Role};
-use crate::client::{BucketMember, CatalogAlarm, GroupStatus, MemberKind, MemberReport, StoreHealth};
 
+use crate::client::{BucketMember, CatalogAlarm, GroupStatus, MemberKind, MemberReport, StoreHealth};
 use crate::health::observation::{ClockOffset, NoReport, Observations, replaced_by};
 use crate::health::problem::{Problem, ProblemKind};
 use crate::health::quorum::{follows, is_member, reaches};

@@ -1,8 +1,8 @@
 //! Finds IPNS keys that no member has, or only one, damaged copies, and names that several keys have.
 
 use blockraft_types::NodeId;
-use crate::client::{GroupStatus, KeyReport, LackingKey};
 
+use crate::client::{GroupStatus, KeyReport, LackingKey};
 use crate::health::observation::Observations;
 
 /// The IPNS names of the keys that no responding member has.

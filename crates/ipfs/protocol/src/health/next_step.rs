@@ -4,8 +4,8 @@ use core::fmt;
 
 use blockraft_input::shell::ShellCommand;
 use blockraft_types::NodeId;
-use crate::client::{CatalogAlarm, GroupStatus};
 
+use crate::client::{CatalogAlarm, GroupStatus};
 use crate::health::diagnosis::address_of;
 use crate::health::names::Names;
 use crate::health::observation::{Observations, replaced_by};

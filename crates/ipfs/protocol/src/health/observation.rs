@@ -3,8 +3,8 @@
 use core::time::Duration;
 
 use blockraft_types::NodeId;
-use crate::client::{BucketStatus, GroupStatus, MemberReport, PeerReport};
 
+use crate::client::{BucketStatus, GroupStatus, MemberReport, PeerReport};
 use crate::health::quorum::{is_member, is_quorum};
 
 /// The result of asking every member once.

@@ -4,8 +4,8 @@ use core::fmt;
 
 use blockraft_input::size;
 use blockraft_types::NodeId;
-use crate::client::CatalogAlarm;
 
+use crate::client::CatalogAlarm;
 use crate::health::names::Names;
 
 /// Something that is wrong with a member or with the whole cluster.

@@ -1,7 +1,7 @@
 //! Counts voters, on both sides of a membership change.
 
-use blockraft_types::NodeId;
 use crate::client::{Connection, GroupStatus, MemberKind};
+use blockraft_types::NodeId;
 
 /// How many of the voters that count can fail before they are no majority; `None` if they already are none.
 pub(crate) fn spare_voters(view: &GroupStatus, counts: impl Fn(NodeId) -> bool) -> Option<usize> {

@@ -1,8 +1,8 @@
 //! Whether a load balancer should send requests to a node.
 
 use blockraft_types::NodeId;
-use crate::client::{Connection, GroupStatus, StoreHealth};
 
+use crate::client::{Connection, GroupStatus, StoreHealth};
 use crate::health::diagnosis::store_problem;
 use crate::health::problem::ProblemKind;
 use crate::health::quorum::{is_member, is_quorum};

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use blockraft_types::{LogIndex, NodeId};
-use crate::client::GroupStatus;
 
+use crate::client::GroupStatus;
 use crate::health::keys::{first_and_count, keyless_names};
 use crate::health::observation::Observations;
 

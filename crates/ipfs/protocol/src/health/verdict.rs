@@ -3,8 +3,8 @@
 use core::fmt;
 
 use blockraft_types::{NodeId, Role};
-use crate::client::GroupStatus;
 
+use crate::client::GroupStatus;
 use crate::health::diagnosis::{misses_packed_blocks, problems};
 use crate::health::keys::{conflicting_key_name, damaged_copies, first_and_count, keyless_names};
 use crate::health::names::Names;

@@ -1,12 +1,12 @@
 //! Every limit: just below, at and just above.
 
 use blockraft_blocks::{HashCode, Multihash};
+use blockraft_protocol::client::{Answer, BLOCKS_MAX, Operation, PutOutcome, Request, Response};
 use blockraft_types::frames::kind::CONTROL_FRAME_BYTES_MAX;
 use blockraft_types::frames::raft::{self, HEADS_MAX, MESSAGES_MAX, RaftMessage};
 use blockraft_types::frames::{DecodeError, EncodeError, Kind, frame};
 use blockraft_types::message::{AppendEntries, Heartbeat, ReadRound, StreamEpoch};
 use blockraft_types::{BodyDigest, ChainDigest, EntryHead, EntryKind, GroupId, LogIndex, Message, Position, Term};
-use blockraft_protocol::client::{Answer, BLOCKS_MAX, Operation, PutOutcome, Request, Response};
 use bytes::Bytes;
 
 #[test]

@@ -3,10 +3,6 @@
 use std::fmt::Debug;
 
 use blockraft_blocks::{Cid, Codec, HashCode, Multihash};
-use blockraft_types::frames::frame::PRELUDE_BYTES;
-use blockraft_types::frames::{DecodeError, EncodeError, Frame};
-use blockraft_test_inputs::check_parser;
-use blockraft_types::{ImportId, LogIndex, Position, Sequence, SessionId, Turns};
 use blockraft_protocol::client::graph::{PinExtent, PinId};
 use blockraft_protocol::client::swarm::{FetchStatus, PrivateKey, SwarmAnswer, SwarmFault, SwarmOperation};
 use blockraft_protocol::client::{
@@ -15,6 +11,10 @@ use blockraft_protocol::client::{
     PutProgress, PutProgressRequest, PutTimes, StageTimes, UnpinExtents, UnpinOptions,
 };
 use blockraft_protocol::snapshot::{SnapshotRow, decode_rows, encode_rows};
+use blockraft_test_inputs::check_parser;
+use blockraft_types::frames::frame::PRELUDE_BYTES;
+use blockraft_types::frames::{DecodeError, EncodeError, Frame};
+use blockraft_types::{ImportId, LogIndex, Position, Sequence, SessionId, Turns};
 use bytes::Bytes;
 
 #[test]

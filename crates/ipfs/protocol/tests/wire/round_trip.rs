@@ -1,7 +1,7 @@
 //! Written frames can be read back, and decoding never copies bodies.
 
-use blockraft_types::frames::{Kind, frame};
 use blockraft_protocol::client::{Operation, Request};
+use blockraft_types::frames::{Kind, frame};
 use bytes::Bytes;
 use proptest::prelude::*;
 

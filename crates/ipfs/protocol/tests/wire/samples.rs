@@ -3,6 +3,11 @@
 use std::net::SocketAddr;
 
 use blockraft_blocks::{Block, HashCode, Multihash};
+use blockraft_protocol::client::{
+    Answer, ChangeMembersOutcome, Connection, Consistency, Cursor, DeleteOutcome, Found, GiveUpReason, GroupStatus,
+    LeaderHint, ListedBlock, MemberKind, MemberStatus, NodeStatus, Operation, Presence, PutOutcome, Refusal, Request,
+    Reserve, Response, RetryElsewhereReason, RetryLaterReason, UnverifiedBlock,
+};
 use blockraft_types::frames::node::{
     ChangeMembers, ChangeMembersReply, ChangeMembersResult, Forward, ForwardReply, ForwardResult, NodeMessage,
     NotProposed, ReadIndex, ReadIndexReply, ReadIndexResult, Recall, RecallReply,
@@ -18,11 +23,6 @@ use blockraft_types::{
     BodyDigest, BootNonce, ChainDigest, ChangeRefusal, ClusterId, EntryHead, EntryKind, GroupId, Incarnation, LogIndex,
     LostTail, Membership, MembershipChange, Message, NodeId, Position, RemoteTicket, Role, Sequence, SessionId, Term,
     Turn,
-};
-use blockraft_protocol::client::{
-    Answer, ChangeMembersOutcome, Connection, Consistency, Cursor, DeleteOutcome, Found, GiveUpReason, GroupStatus,
-    LeaderHint, ListedBlock, MemberKind, MemberStatus, NodeStatus, Operation, Presence, PutOutcome, Refusal, Request,
-    Reserve, Response, RetryElsewhereReason, RetryLaterReason, UnverifiedBlock,
 };
 use bytes::Bytes;
 use rand_xoshiro::SplitMix64;

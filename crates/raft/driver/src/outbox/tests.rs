@@ -1,7 +1,7 @@
 use std::sync::Arc;
 
-use blockraft_types::frames::raft;
 use blockraft_transport::{Incoming, Network, Peer, Transport};
+use blockraft_types::frames::raft;
 use blockraft_types::message::{AppendEntries, StreamEpoch};
 use blockraft_types::{
     BodyDigest, BootNonce, ChainDigest, EntryHead, EntryKind, GroupId, Incarnation, LogIndex, Membership, Message,

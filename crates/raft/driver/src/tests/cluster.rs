@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Mutex;
 
 use blockraft_core::{Config, LogPoint, Options, ProposalTicket, Snapshot, SnapshotOffer};
-use blockraft_types::frames::raft::{self, RaftMessage};
 use blockraft_log::{Anchor, Batch, LogReader, LogStore, MemoryDisk, MemoryLog};
+use blockraft_types::frames::raft::{self, RaftMessage};
 use blockraft_types::{
     ClusterId, Entry, EntryKind, GroupId, Incarnation, LogIndex, Membership, Message, NodeId, Position, Role,
 };

@@ -9,9 +9,9 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use blockraft_core::Status;
-use blockraft_types::frames::raft;
 use blockraft_log::{Anchor, MemoryDisk};
 use blockraft_transport::{Incoming, Network, Peer, Transport};
+use blockraft_types::frames::raft;
 use blockraft_types::{BootNonce, Entry, EntryKind, Incarnation, LogIndex, Membership, MembershipChange, NodeId, Role};
 use parking_lot::Mutex;
 

@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use blockraft_core::{Config, Options};
-use blockraft_types::frames::raft;
 use blockraft_log::{Anchor, FaultyLog, LogFaults, LogStore, MemoryDisk};
 use blockraft_transport::{Incoming, Network, Peer, Transport};
+use blockraft_types::frames::raft;
 use blockraft_types::{BootNonce, Entry, GroupId, LogIndex, Membership, NodeId, Role};
 use bytes::Bytes;
 use tokio::sync::Mutex;

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use blockraft_types::frames::raft::{self, RaftMessage};
 use blockraft_test_inputs::check_parser;
+use blockraft_types::frames::raft::{self, RaftMessage};
 use blockraft_types::message::{AppendEntries, StreamEpoch};
 use blockraft_types::{
     BodyDigest, ChainDigest, EntryHead, EntryKind, GroupId, LogIndex, Message, NodeId, Position, Term,

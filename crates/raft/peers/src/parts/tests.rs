@@ -6,8 +6,8 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_driver::Transit;
-use blockraft_types::frames::Frame;
 use blockraft_transport::{Incoming, Network, Peer, SendError, Transport};
+use blockraft_types::frames::Frame;
 use blockraft_types::{BootNonce, GroupId, Incarnation, NodeId, Term};
 use bytes::Bytes;
 use tokio::time::{advance, timeout};

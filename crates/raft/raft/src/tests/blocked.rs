@@ -4,10 +4,10 @@ use core::time::Duration;
 use std::sync::{Arc, mpsc};
 
 use blockraft_driver::RaftConfig;
-use blockraft_types::frames::node::{self, Forward, NodeMessage};
 use blockraft_log::MemoryDisk;
 use blockraft_peers::Work;
 use blockraft_transport::{Incoming, Network};
+use blockraft_types::frames::node::{self, Forward, NodeMessage};
 use blockraft_types::{NodeId, RemoteTicket};
 use bytes::Bytes;
 use tempfile::TempDir;

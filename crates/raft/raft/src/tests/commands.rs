@@ -2,8 +2,8 @@
 
 use core::time::Duration;
 
-use blockraft_types::frames::node::NodeMessage;
 use blockraft_types::NodeId;
+use blockraft_types::frames::node::NodeMessage;
 use tokio::task::JoinSet;
 
 use crate::batch::COMMAND_BYTES_MAX;

@@ -2,8 +2,8 @@
 
 use blockraft_blocks::{Block, HashCode};
 use blockraft_catalog::{Outcome, Settled};
-use blockraft_node_core::member::write_course::Done;
 use blockraft_node::{Consistency, ReadError};
+use blockraft_node_core::member::write_course::Done;
 use blockraft_types::{LogIndex, Position};
 
 use crate::law::Law;

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use blockraft_blocks::MemoryStore;
 use blockraft_files::StoreAccess;
-use blockraft_objects::{MemoryObjects, ObjectStore};
 use blockraft_node_core::packs::layout::PackId;
+use blockraft_objects::{MemoryObjects, ObjectStore};
 use bytes::Bytes;
 
 use crate::backup::repository::tests::cluster::{Cluster, copy_of, objects, repository, restored};

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use blockraft_blocks::{BlockStore, MemoryStore};
 use blockraft_files::StoreAccess;
+use blockraft_node_core::packs::layout::{CLUSTER_MARKER, read};
 use blockraft_objects::{MemoryObjects, ObjectStore};
 use blockraft_objects_age::{EncryptedObjects, EncryptionKey};
-use blockraft_node_core::packs::layout::{CLUSTER_MARKER, read};
 use bytes::Bytes;
 
 use crate::backup::repository::tests::cluster::{Cluster, SECRET, copy_of, objects, repository};

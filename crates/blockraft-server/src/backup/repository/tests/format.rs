@@ -1,10 +1,10 @@
 //! Packs as CAR files, and objects of a newer release.
 
 use blockraft_blocks::{HashCode, Multihash};
-use blockraft_files::{HashOnly, import};
 use blockraft_files::dag::car::CarOptions;
-use blockraft_objects::{MemoryObjects, ObjectStore};
+use blockraft_files::{HashOnly, import};
 use blockraft_node_core::packs::manifest;
+use blockraft_objects::{MemoryObjects, ObjectStore};
 
 use crate::backup::repository::tests::cluster::{Cluster, copy_of, objects, repository};
 use crate::backup::repository::{BackupError, Retention};

@@ -1,8 +1,8 @@
 //! A prefix with the states of several histories.
 
-use blockraft_objects::{MemoryObjects, ObjectStore};
 use blockraft_node_core::packs::forks::{adoption_key, fork_key};
 use blockraft_node_core::packs::manifest::{self, id};
+use blockraft_objects::{MemoryObjects, ObjectStore};
 
 use crate::backup::repository::tests::cluster::{Cluster, repository};
 use crate::backup::repository::tests::intact::store_catalog;

@@ -1,7 +1,7 @@
 //! The search for the newest intact state, and catalogs that a restore rejects.
 
-use blockraft_objects::{MemoryObjects, ObjectStore};
 use blockraft_node_core::packs::{chunk, manifest};
+use blockraft_objects::{MemoryObjects, ObjectStore};
 
 use crate::backup::repository::tests::cluster::{Cluster, objects, repository};
 use crate::backup::repository::{Backup, BackupError, Depth, OnLack, Retention, Search, Source, SourcePage};

@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use blockraft_blocks::{Block, HashCode, Multihash};
-use blockraft_objects::{MemoryObjects, ObjectStore};
 use blockraft_node_core::packs::chunk;
 use blockraft_node_core::packs::forks::{adoption_key, fork_key, parse_fork};
 use blockraft_node_core::packs::index::Index;
 use blockraft_node_core::packs::layout::PackId;
 use blockraft_node_core::packs::manifest::{self, Backup};
 use blockraft_node_core::packs::pack::{self, OpenPack};
+use blockraft_objects::{MemoryObjects, ObjectStore};
 use blockraft_test_inputs::check_parser;
 use blockraft_types::Position;
 use bytes::Bytes;

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use blockraft_objects::{MemoryObjects, ObjectStore};
-use blockraft_objects_age::EncryptionKey;
 use blockraft_node_core::packs::layout::PackId;
 use blockraft_node_core::packs::manifest::{Backup, Recheck};
+use blockraft_objects::{MemoryObjects, ObjectStore};
+use blockraft_objects_age::EncryptionKey;
 use blockraft_types::Position;
 
 use crate::backup::repository::inventory::Pack;

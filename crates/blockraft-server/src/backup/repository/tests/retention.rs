@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use blockraft_objects::{MemoryObjects, ObjectStore};
 use blockraft_node_core::packs::manifest;
+use blockraft_objects::{MemoryObjects, ObjectStore};
 use blockraft_types::{LogIndex, Position, Term};
 
 use crate::backup::repository::tests::cluster::{Cluster, repository};

@@ -123,7 +123,13 @@ async fn a_prune_yields_to_a_backup_and_a_backup_with_a_broken_lock_leaves_no_ma
 async fn a_backup_yields_to_a_prune_until_its_lock_is_old() {
     for (age, is_locked) in [(0, true), (601, false)] {
         let store = MemoryObjects::new();
-        store.put(&format!("locks/prune-{}-0123456789abcdef", crate::backup::repository::clock::now() - age), "\n".into()).await.unwrap();
+        store
+            .put(
+                &format!("locks/prune-{}-0123456789abcdef", crate::backup::repository::clock::now() - age),
+                "\n".into(),
+            )
+            .await
+            .unwrap();
         let created = repository(&store).create(&mut Cluster::with([1])).await;
         assert_eq!(matches!(created, Err(BackupError::Locked { .. })), is_locked, "{created:?}");
         assert_eq!(objects(&store, "manifests").await.is_empty(), is_locked);

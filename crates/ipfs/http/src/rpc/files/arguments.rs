@@ -3,8 +3,8 @@
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use blockraft_blocks::{Cid, HashCode};
-use blockraft_files::mutable::{FolderPath, Naming};
 use blockraft_files::dag::unixfs::UnixFsTime;
+use blockraft_files::mutable::{FolderPath, Naming};
 
 use crate::rpc::call::Call;
 use crate::rpc::failure::Failure;

@@ -3,8 +3,8 @@
 use axum::response::Response;
 use blockraft_blocks::Cid;
 use blockraft_files::FetchError;
-use blockraft_files::mutable::{Change, FolderError, FolderPath, Source, Stat, WriteOptions};
 use blockraft_files::dag::unixfs::UnixFsTime;
+use blockraft_files::mutable::{Change, FolderError, FolderPath, Source, Stat, WriteOptions};
 use blockraft_node::{ErrorKind, FoldersError, ReadError};
 use serde_json::json;
 use tokio::io::AsyncReadExt;

@@ -7,14 +7,14 @@ use blockraft_catalog::{
     BatchLimits, Catalog, Command, GraphCommand, Label, MemoryTable, Notes, PinId, PinMode, Reference, ReferenceChange,
     Request, SnapshotImporter, Table, Target, Vertex,
 };
-use crate::payloads::{Input, Sealed};
-use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, Membership, Position, Term};
 use blockraft_protocol::snapshot::encode_rows;
+use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, Membership, Position, Term};
 
 use super::*;
 use crate::member::marker_row::needs_no_payload;
 use crate::member::payload::BlockPayload;
 use crate::member::snapshot::{Job, manifest_of, perform, received_chunk, sent_row};
+use crate::payloads::{Input, Sealed};
 
 const GENESIS: ChainDigest = ChainDigest::from_bytes([7; 16]);
 

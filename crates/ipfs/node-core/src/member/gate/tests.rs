@@ -5,12 +5,12 @@ use core::task::{Context, Waker};
 
 use blockraft_blocks::{Block, HashCode, Multihash};
 use blockraft_catalog::{Command, batch};
-use crate::payloads::ticket::PutId;
-use crate::payloads::{Config, Identity};
 use blockraft_types::{BodyDigest, BootNonce, EntryKind, Incarnation, NodeId, Term};
 
 use super::*;
 use crate::member::testing::WATCHDOG;
+use crate::payloads::ticket::PutId;
+use crate::payloads::{Config, Identity};
 
 fn gate(inline: &Arc<InlinePending>) -> NodeGate {
     let identity = Identity { node: NodeId(1), incarnation: Incarnation::from_bytes([1; 16]), boot: BootNonce(1) };

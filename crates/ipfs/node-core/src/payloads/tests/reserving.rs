@@ -6,7 +6,9 @@ use super::desk::{B, C, Desk, ME, at, block, config, deletes, fetches, receipts,
 use crate::payloads::effect::{ProposalRefusal, PutFailure};
 use crate::payloads::input::StoreFailure;
 use crate::payloads::message::Verdict;
-use crate::payloads::{Admission, BulkHeader, Config, Debt, Effect, EntryNames, Input, Measure, Named, ProposalTicket, PutId};
+use crate::payloads::{
+    Admission, BulkHeader, Config, Debt, Effect, EntryNames, Input, Measure, Named, ProposalTicket, PutId,
+};
 
 /// Client 1 puts X, and the write isn't synced yet. If client 2's put of X counted as durable, an entry could be synced
 /// before its payload.

@@ -6,7 +6,9 @@ use bytes::Bytes;
 
 use super::desk::{B, C, Desk, ME, at, block, config, fetches, stores, ticket_of, voters};
 use crate::payloads::input::StoreFailure;
-use crate::payloads::message::{ChunkWanted, ExportNeeded, ExportOpened, Message, Missing, MissingReason, SnapshotWanted};
+use crate::payloads::message::{
+    ChunkWanted, ExportNeeded, ExportOpened, Message, Missing, MissingReason, SnapshotWanted,
+};
 use crate::payloads::ticket::ExportTicket;
 use crate::payloads::{BulkHeader, Chunk, Config, Effect, Input, Manifest, ManifestRow, Named, Rest, Sealed};
 

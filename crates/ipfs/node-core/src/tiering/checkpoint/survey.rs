@@ -18,11 +18,11 @@ use core::time::Duration;
 
 use blockraft_catalog::audit::AUDIT_ROUND;
 use blockraft_catalog::cold::{Checkpoint, Stamp};
-use crate::packs::layout::{MANIFESTS, POINTS};
-use crate::packs::manifest::{self, Backup};
 use blockraft_types::Position;
 use tracing::warn;
 
+use crate::packs::layout::{MANIFESTS, POINTS};
+use crate::packs::manifest::{self, Backup};
 use crate::tiering::error::ColdError;
 use crate::tiering::folder::checkpoint_id;
 use crate::tiering::parents::{Chunks, find_manifest, read_manifest, unless_refused};

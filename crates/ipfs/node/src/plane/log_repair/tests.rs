@@ -5,8 +5,8 @@ use core::pin::pin;
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_node_core::payloads::Named;
 use blockraft_node_core::member::replay::Spoken;
+use blockraft_node_core::payloads::Named;
 use tokio::time::timeout;
 
 use super::{CHECKED_AT_ONCE, LogRepair};

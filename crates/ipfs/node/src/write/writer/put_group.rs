@@ -8,12 +8,12 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, Multihash};
-use blockraft_types::frames::node::NotProposed;
 use blockraft_node_core::member::freshness::Moment;
 use blockraft_node_core::member::pacing::rounds::SMALL_BYTES_MAX;
 use blockraft_node_core::member::write_course::{CommandFate, Copy, Done, Step, WriteCourse};
 use blockraft_node_core::member::write_error::WriteError;
 use blockraft_types::Turn;
+use blockraft_types::frames::node::NotProposed;
 use futures::future::{BoxFuture, join, join_all};
 use futures::{FutureExt, StreamExt, stream};
 use tokio::sync::oneshot;

@@ -9,11 +9,11 @@ use std::sync::Arc;
 
 use blockraft_catalog::batch::{BatchBuilder, BatchLimits};
 use blockraft_catalog::{ClusterVersion, Request, RequestCommand};
-use blockraft_types::frames::node::NotProposed;
 use blockraft_node_core::member::forwarding::BatchFate;
 use blockraft_node_core::member::write_batch::Submission;
 use blockraft_peers::Repeat;
 use blockraft_types::Role;
+use blockraft_types::frames::node::NotProposed;
 use bytes::Bytes;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::{Instant, sleep};

@@ -1,7 +1,7 @@
 //! Golden bytes of requests about the bucket, and the status of other releases.
 
-use blockraft_types::frames::frame::PRELUDE_BYTES;
 use blockraft_types::NodeId;
+use blockraft_types::frames::frame::PRELUDE_BYTES;
 
 use crate::client::bucket::{BucketMember, BucketOperation, BucketPhase, BucketStatus, BucketTraffic};
 use crate::client::bucket_answer::BucketAnswer;

@@ -1,10 +1,12 @@
 //! Whether node 1, which leads, can stop.
 
 use blockraft_types::{LogIndex, NodeId, Term};
+
 use crate::client::MemberKind::{self, Joining, Learner, Leaving, Voter};
 use crate::client::StoreHealth;
-
-use crate::health::tests::cluster::{LAST, LOST_TAIL, attach, cluster, disconnect, group, health, report, set_clock, stop};
+use crate::health::tests::cluster::{
+    LAST, LOST_TAIL, attach, cluster, disconnect, group, health, report, set_clock, stop,
+};
 use crate::health::{Observations, StopVerdict, Verdict, can_stop};
 
 type Fault = fn(&mut Observations, usize);

@@ -3,11 +3,11 @@
 use core::time::Duration;
 
 use blockraft_types::{ClusterId, GroupId, Incarnation, LogIndex, LostTail, NodeId, Position, Role, Term};
+
 use crate::client::{
     BucketMember, BucketStatus, Connection, GroupStatus, MemberKind, MemberReport, MemberStatus, NodeHealth,
     NodeStatus, PeerReport, StoreHealth,
 };
-
 use crate::health::{ClockOffset, NoReport, Observation, Observations};
 
 pub(super) const LAST: Position = Position { term: Term(5), index: LogIndex(30) };

@@ -1,9 +1,9 @@
 //! IPNS keys that no member has, or only one.
 
 use blockraft_types::NodeId;
+
 use crate::client::MemberKind::Voter;
 use crate::client::{KeyReport, LackingKey};
-
 use crate::health::tests::cluster::{LAST, cluster, report, stop};
 use crate::health::{NextStep, Observations, State, StopVerdict, Verdict, can_stop};
 

@@ -1,8 +1,8 @@
 //! Members' names in the verdict and in the reasons against a stop.
 
 use blockraft_types::NodeId;
-use crate::client::MemberKind::{Learner, Voter};
 
+use crate::client::MemberKind::{Learner, Voter};
 use crate::health::tests::cluster::{LAST, cluster, lose};
 use crate::health::{Names, NoReport, StopVerdict, Verdict, can_stop_named};
 

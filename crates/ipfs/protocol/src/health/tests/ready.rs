@@ -1,8 +1,8 @@
 //! Whether a follower of three voters is ready.
 
 use blockraft_types::NodeId;
-use crate::client::{Connection, MemberKind, StoreHealth};
 
+use crate::client::{Connection, MemberKind, StoreHealth};
 use crate::health::ReadyFacts;
 use crate::health::tests::cluster::{cluster, group};
 

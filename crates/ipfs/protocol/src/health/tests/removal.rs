@@ -1,9 +1,9 @@
 //! Whether node 3 can be removed.
 
 use blockraft_types::{LogIndex, NodeId};
+
 use crate::client::MemberKind::Voter;
 use crate::client::{KeyReport, LackingKey};
-
 use crate::health::RemovalVerdict::{LastCopy, Safe, Undecided};
 use crate::health::tests::cluster::{LAST, cluster, group, health, report, stop};
 use crate::health::{Observations, RemovalVerdict, can_remove};

@@ -1,9 +1,9 @@
 //! The verdict, the tolerated failures and the next step in each state.
 
 use blockraft_types::{LogIndex, NodeId};
+
 use crate::client::MemberKind::{self, Joining, Learner, Leaving, Voter};
 use crate::client::{CatalogAlarm, CatalogAudit, StoreHealth};
-
 use crate::health::NextStep::{
     self, AddLostContent, Admit, AdoptBucket, AwaitElection, AwaitHealth, CheckAgain, CheckDisk, CheckLog,
     CompareCatalogs, Connect, ConnectToLeader, FixBucket, FreeSpace, RebuildCatalog, RestoreVolumes, SetClock, Start,

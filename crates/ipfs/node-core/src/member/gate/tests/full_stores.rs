@@ -6,10 +6,6 @@ use std::sync::Arc;
 use blockraft_blocks::{Block, HashCode, Multihash};
 use blockraft_core::ProposalTicket;
 use blockraft_driver::gate::{Admission, AppendGate, GateRefusal};
-use crate::payloads::effect::Space;
-use crate::payloads::input::StoreFailure;
-use crate::payloads::status::StoreStatus;
-use crate::payloads::{Config, Effect, Exchange, Identity, Input, PutId};
 use blockraft_types::{BootNonce, Incarnation, LogIndex, Membership, NodeId};
 use tokio::sync::{mpsc, watch};
 
@@ -17,6 +13,10 @@ use super::{batch_of, put};
 use crate::member::gate::NodeGate;
 use crate::member::inline_pending::InlinePending;
 use crate::member::payload::BlockPayload;
+use crate::payloads::effect::Space;
+use crate::payloads::input::StoreFailure;
+use crate::payloads::status::StoreStatus;
+use crate::payloads::{Config, Effect, Exchange, Identity, Input, PutId};
 
 struct Member {
     id: NodeId,
