@@ -97,7 +97,7 @@ impl ServerError {
         self.cause.chain().find_map(|cause| cause.downcast_ref())
     }
 
-    /// The error as `blockraft::serve::run` returns it.
+    /// The error as `blockraft_cli::serve::run` returns it.
     #[doc(hidden)]
     #[must_use]
     pub fn into_anyhow(self) -> anyhow::Error {

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use blockraft::serve::{self, ServeOptions, WhenMissing};
+use blockraft_cli::serve::{self, ServeOptions, WhenMissing};
 use tokio::runtime::Runtime;
 use xtask::live::daemon::Daemon;
 

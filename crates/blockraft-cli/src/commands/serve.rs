@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::task::{Context, Waker};
 
 use anyhow::anyhow;
-use blockraft::serve::{self, Removed, ServeOptions, Serving, WhenMissing};
+use blockraft_cli::serve::{self, Removed, ServeOptions, Serving, WhenMissing};
 use blockraft_input::shell::ShellCommand;
 use blockraft_input::size;
 use blockraft_server::address;
