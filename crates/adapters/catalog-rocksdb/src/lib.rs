@@ -7,7 +7,7 @@
 //!
 //! # Dependencies
 //!
-//! Layer 3. It implements the [`Table`](blockraft_catalog::Table) trait used by `blockraft-catalog`, and doesn't
+//! Layer 3. It implements the [`Table`](blockraft_table::Table) trait used by `blockraft-catalog`, and doesn't
 //! interpret rows or commands.
 //!
 //! # Example

@@ -4,7 +4,7 @@ use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
 
-use blockraft_catalog::Table;
+use blockraft_table::Table;
 use blockraft_table::table::{FlushError, ReadError, View, WriteBatch, WriteError};
 use blockraft_table_rocksdb::{BufferedTable, RocksTable as OrderedTable};
 

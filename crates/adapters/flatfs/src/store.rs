@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use blockraft_blocks::kubo_layout::names::OWNER;
 use blockraft_blocks::kubo_layout::sharding::Place;
-use blockraft_raft_blocks::{CidStore, StoreResult};
+use blockraft_blocks::{CidStore, StoreResult};
 use bytes::Bytes;
 use cid::Cid;
 use tokio::runtime::Handle;

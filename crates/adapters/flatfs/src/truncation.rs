@@ -1,6 +1,6 @@
 //! Recognises a truncated file without reading it.
 
-use blockraft_raft_blocks::Multihash;
+use blockraft_blocks::Multihash;
 use cid::Cid;
 
 /// Whether a file of `length` bytes is too short for the block. Only an identity CID has the block's length. Other CIDs

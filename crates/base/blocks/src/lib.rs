@@ -49,6 +49,7 @@
 
 pub mod block;
 pub mod cid;
+mod cid_store;
 pub mod convert;
 pub mod error_kind;
 pub mod fault;
@@ -69,6 +70,7 @@ mod sha256;
 
 pub use block::Block;
 pub use cid::{Cid, CidTarget, Codec};
+pub use cid_store::{CidStore, StoreResult};
 pub use fault::FaultyStore;
 pub use hash::HashCode;
 pub use limits::BlockLimits;

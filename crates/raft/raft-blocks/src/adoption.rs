@@ -13,6 +13,7 @@ use core::sync::atomic::{AtomicUsize, Ordering};
 use std::io;
 use std::sync::{Arc, Weak};
 
+use blockraft_blocks::CidStore;
 use blockraft_raft::{Error, RaftNode};
 use cid::Cid;
 use futures::stream::{self, StreamExt};
@@ -23,7 +24,6 @@ use crate::backend::is_refusal;
 use crate::block_app::BlockApp;
 use crate::cid_blocks::{CidBackend, CidBlocks, key};
 use crate::cid_command::{CidCommand, RAW, check_hash_function};
-use crate::cid_store::CidStore;
 use crate::error::BlockError;
 use crate::exchange::BLOCK_BYTES_MAX;
 use crate::list::Rules;

@@ -1,12 +1,12 @@
 //! The applications whose members have the calls of [`BlockNode`](crate::BlockNode).
 
+use blockraft_blocks::CidStore;
 use blockraft_raft::{App, Deduplicated};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::cid_blocks::CidBlocks;
 use crate::cid_command::CidCommand;
-use crate::cid_store::CidStore;
 use crate::state::{BlocksWithState, StateLogic};
 
 #[expect(unnameable_types, reason = "only this crate's applications have it")]

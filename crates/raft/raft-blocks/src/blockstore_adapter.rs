@@ -2,11 +2,10 @@
 
 use core::fmt;
 
+use blockraft_blocks::{CidStore, StoreResult};
 use blockstore::Blockstore;
 use bytes::Bytes;
 use cid::Cid;
-
-use crate::cid_store::{CidStore, StoreResult};
 
 /// Makes a [`Blockstore`] of the `blockstore` crate a [`CidStore`].
 ///

@@ -8,12 +8,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, BlockStore, Lookup, Multihash, VouchedBlock};
+use blockraft_blocks::{CidStore, StoreResult};
 use bytes::Bytes;
 use cid::Cid;
 
 use crate::backend;
 use crate::cid_command::IDENTITY;
-use crate::cid_store::{CidStore, StoreResult};
 
 /// Makes a [`BlockStore`], such as the segment store, a [`CidStore`]. It then works with [`BlockNode`](crate::BlockNode) and with
 /// [your own state](crate::CidBlocks::with_state).

@@ -4,6 +4,7 @@ use core::fmt;
 use std::io;
 use std::sync::Arc;
 
+use blockraft_blocks::CidStore;
 use blockraft_raft::{App, Database, ExternalData, LogIndex, Repairer, Snapshot, SnapshotReader};
 use blockraft_table::Table;
 use bytes::Bytes;
@@ -12,7 +13,6 @@ use futures::stream::{self, Stream, StreamExt, TryStreamExt};
 
 use crate::backend::{Backend, Effect, Unreadable, store_failed, with_causes};
 use crate::cid_command::{Action, CidCommand, IDENTITY, parse_cid, parse_put, verify, verify_all, verify_each};
-use crate::cid_store::CidStore;
 use crate::database::Handle;
 use crate::key::Key;
 use crate::replica::{Replica, needs_restart};

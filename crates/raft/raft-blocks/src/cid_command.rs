@@ -4,13 +4,13 @@ use core::fmt;
 use core::marker::PhantomData;
 use std::io;
 
+use blockraft_blocks::CidStore;
 use blockraft_blocks::{HashCode, Multihash};
 use bytes::Bytes;
 use cid::Cid;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, ser};
 
-use crate::cid_store::CidStore;
 use crate::decode::decode_whole;
 use crate::key::Raw;
 

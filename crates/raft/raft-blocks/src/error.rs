@@ -2,13 +2,13 @@
 
 use std::io;
 
+use blockraft_blocks::CidStore;
 use blockraft_raft::{COMMAND_BYTES_MAX, Error, command_too_large};
 use bytes::Bytes;
 use cid::Cid;
 
 use crate::adoption::outcome::PartialAdoption;
 use crate::cid_command::{CidCommand, InvalidBlock};
-use crate::cid_store::CidStore;
 
 /// Why a call of [`BlockNode`](crate::BlockNode) failed.
 #[derive(Debug, thiserror::Error)]

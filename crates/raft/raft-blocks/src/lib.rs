@@ -119,7 +119,6 @@ mod by_multihash;
 mod calls;
 mod cid_blocks;
 mod cid_command;
-mod cid_store;
 mod command;
 mod copies;
 mod database;
@@ -154,7 +153,7 @@ mod threads;
 mod volume;
 mod work;
 
-pub use blockraft_blocks::{Block, BlockStore, HashCode, MemoryStore, Multihash};
+pub use blockraft_blocks::{Block, BlockStore, CidStore, HashCode, MemoryStore, Multihash, StoreResult};
 pub use bytes::Bytes;
 pub use cid::Cid;
 
@@ -165,7 +164,6 @@ pub use by_multihash::ByMultihash;
 pub use calls::BlockNode;
 pub use cid_blocks::CidBlocks;
 pub use cid_command::{CidCommand, InvalidBlock, cid_of};
-pub use cid_store::{CidStore, StoreResult};
 pub use command::Command;
 pub use error::BlockError;
 pub use holds::Holders;

@@ -1,5 +1,6 @@
 //! Divides any number of commands into log entries, and waits for those through elections and overload.
 
+use blockraft_blocks::CidStore;
 use blockraft_raft::{COMMAND_BYTES_MAX, Error, ErrorKind, RaftNode};
 use bytes::Bytes;
 use futures::stream::{self, StreamExt};
@@ -7,7 +8,6 @@ use tokio::time::{Duration, Instant, sleep};
 
 use crate::block_app::BlockApp;
 use crate::cid_command::CidCommand;
-use crate::cid_store::CidStore;
 use crate::error::BlockError;
 
 /// Passes the commands to `submit` in entries of a moderate size, several at a time. Returns the sum of its results.

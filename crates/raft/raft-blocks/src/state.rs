@@ -9,6 +9,7 @@ use core::fmt;
 use core::marker::PhantomData;
 use std::io;
 
+use blockraft_blocks::CidStore;
 use blockraft_raft::{App, Database, ExternalData, LogIndex, Repairer, Snapshot, SnapshotReader};
 use cid::Cid;
 use serde::Serialize;
@@ -21,7 +22,6 @@ pub use self::transaction::{AttachedBlock, State, Transaction};
 use crate::backend::Backend;
 use crate::cid_blocks::{CidBackend, CidBlocks, key};
 use crate::cid_command::verify_all;
-use crate::cid_store::CidStore;
 use crate::holds::{Holder, Holders};
 use crate::replica::needs_restart;
 

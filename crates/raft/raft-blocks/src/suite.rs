@@ -1,4 +1,4 @@
-//! The conformance suite for every [`CidStore`](crate::cid_store::CidStore), run in about ten lines.
+//! The conformance suite for every [`CidStore`](blockraft_blocks::CidStore), run in about ten lines.
 //!
 //! ```
 //! use blockraft_raft_blocks::{StoreResult, suite};
@@ -32,9 +32,8 @@ mod factory;
 mod probe;
 mod rules;
 
-use thiserror::Error;
-
 pub use factory::StoreFactory;
+use thiserror::Error;
 
 /// Checks all rules, each on a new store.
 ///

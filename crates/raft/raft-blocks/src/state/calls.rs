@@ -2,12 +2,12 @@
 
 use std::io;
 
+use blockraft_blocks::CidStore;
 use blockraft_raft::RaftNode;
 use bytes::Bytes;
 use cid::Cid;
 
 use crate::calls::BlockNode;
-use crate::cid_store::CidStore;
 use crate::error::BlockError;
 use crate::state::{BlocksWithState, StateCommand, StateLogic};
 

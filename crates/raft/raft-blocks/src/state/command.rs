@@ -7,6 +7,7 @@
 use core::fmt;
 use core::marker::PhantomData;
 
+use blockraft_blocks::CidStore;
 use bytes::Bytes;
 use cid::Cid;
 use serde::de::value::MapAccessDeserializer;
@@ -14,7 +15,6 @@ use serde::de::{Error, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::cid_command::CidCommand;
-use crate::cid_store::CidStore;
 use crate::error::{BlockError, verified_put};
 use crate::key::Raw;
 

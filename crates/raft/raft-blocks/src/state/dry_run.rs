@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::io;
 
+use blockraft_blocks::CidStore;
 use bytes::Bytes;
 use cid::Cid;
 use parking_lot::Mutex;
 
 use crate::backend::Effect;
 use crate::cid_blocks::{CidBlocks, key};
-use crate::cid_store::CidStore;
 use crate::holds::{Holder, Holds};
 use crate::key::Key;
 use crate::list::List;

@@ -6,6 +6,7 @@ use core::fmt;
 use core::ops::Deref;
 use std::io;
 
+use blockraft_blocks::CidStore;
 use blockraft_raft::LogIndex;
 use bytes::Bytes;
 use cid::Cid;
@@ -13,7 +14,6 @@ use cid::Cid;
 use crate::backend::Effect;
 use crate::cid_blocks::{CidBlocks, key};
 use crate::cid_command::CidCommand;
-use crate::cid_store::CidStore;
 use crate::holds::Holder;
 use crate::rows::map::Map;
 use crate::rows::records::{Pairs, scan};

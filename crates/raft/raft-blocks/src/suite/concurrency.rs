@@ -4,12 +4,12 @@ use core::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
 use std::thread;
 
+use blockraft_blocks::CidStore;
 use futures::executor::block_on;
 use futures::future::join3;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
-use crate::cid_store::CidStore;
 use crate::suite::factory::StoreFactory;
 use crate::suite::probe::{Block, Checked, Presence, Probe, small};
 

@@ -1,6 +1,6 @@
 //! The trait through which the suite gets its stores.
 
-use crate::cid_store::{CidStore, StoreResult};
+use blockraft_blocks::{CidStore, StoreResult};
 
 /// Creates the stores that the suite checks. Implement it with `async fn`.
 ///

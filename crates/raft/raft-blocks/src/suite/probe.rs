@@ -3,11 +3,11 @@
 use core::error::Error;
 use core::iter;
 
+use blockraft_blocks::{CidStore, StoreResult};
 use blockraft_blocks::{HashCode, Multihash};
 use bytes::Bytes;
 use cid::Cid;
 
-use crate::cid_store::{CidStore, StoreResult};
 use crate::suite::factory::StoreFactory;
 
 /// The error is the observed behaviour.

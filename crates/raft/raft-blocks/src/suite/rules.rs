@@ -4,12 +4,12 @@ use core::error::Error;
 use core::slice::from_ref;
 use std::io;
 
+use blockraft_blocks::CidStore;
 use blockraft_blocks::HashCode;
 use blockraft_raft::COMMAND_BYTES_MAX;
 use bytes::Bytes;
 use cid::Cid;
 
-use crate::cid_store::CidStore;
 use crate::suite::factory::StoreFactory;
 use crate::suite::probe::Presence::{Absent, Present};
 use crate::suite::probe::{Block, Checked, Probe, RAW, called, chain, describe, identity, noise, raw, small};

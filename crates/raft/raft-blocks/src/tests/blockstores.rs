@@ -3,11 +3,11 @@
 use std::fs;
 use std::path::Path;
 
+use blockraft_blocks::{CidStore, StoreResult};
 use blockstore::{InMemoryBlockstore, RedbBlockstore, SledBlockstore};
 use tempfile::{TempDir, tempdir};
 
 use crate::blockstore_adapter::BlockstoreAdapter;
-use crate::cid_store::{CidStore, StoreResult};
 use crate::suite::{self, StoreFactory};
 use crate::tests::blockstores::example::RedbStore;
 

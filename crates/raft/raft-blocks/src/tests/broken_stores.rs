@@ -5,12 +5,12 @@ use std::io;
 use std::thread::{self, ThreadId};
 
 use blockraft_blocks::{Block, Multihash};
+use blockraft_blocks::{CidStore, StoreResult};
 use bytes::Bytes;
 use cid::Cid;
 use parking_lot::Mutex;
 use tokio::task::yield_now;
 
-use crate::cid_store::{CidStore, StoreResult};
 use crate::suite::{self, StoreFactory};
 
 #[tokio::test]

@@ -3,6 +3,7 @@
 use core::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
 
+use blockraft_blocks::{CidStore, StoreResult};
 use blockraft_raft::ErrorKind;
 use blockraft_table::MemoryTable;
 use bytes::Bytes;
@@ -12,7 +13,6 @@ use tokio::sync::{Notify, Semaphore};
 
 use crate::calls::BlockNode;
 use crate::cid_blocks::CidBlocks;
-use crate::cid_store::{CidStore, StoreResult};
 use crate::tests::group::{Group, PATIENCE, assert_says, pass, soon, until};
 use crate::tests::store::{Fate, Store, cid, data, delete, put};
 

@@ -6,6 +6,7 @@ use core::time::Duration;
 use std::io;
 use std::sync::Arc;
 
+use blockraft_blocks::{CidStore, StoreResult};
 use blockraft_table_redb::RedbTable;
 use bytes::Bytes;
 use cid::Cid;
@@ -16,7 +17,6 @@ use tokio::time::Instant;
 use crate::calls::BlockNode;
 use crate::cid_blocks::CidBlocks;
 use crate::cid_command::CidCommand;
-use crate::cid_store::{CidStore, StoreResult};
 use crate::tests::group::{Group, assert_says, soon};
 use crate::tests::store::{Store, cid, data};
 

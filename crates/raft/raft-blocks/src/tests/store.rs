@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
 
+use blockraft_blocks::{CidStore, StoreResult};
 use bytes::Bytes;
 use cid::Cid;
 use parking_lot::Mutex;
@@ -12,7 +13,6 @@ use tokio::time::Instant;
 
 use crate::cid_blocks::CidBlocks;
 use crate::cid_command::{CidCommand, verify};
-use crate::cid_store::{CidStore, StoreResult};
 use crate::tests::state::hash;
 
 pub(super) type Cids = CidBlocks<Store>;

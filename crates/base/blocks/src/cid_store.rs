@@ -9,7 +9,7 @@ use cid::Cid;
 /// The result of a store's call. `?` converts any error.
 pub type StoreResult<T> = Result<T, Box<dyn Error + Send + Sync>>;
 
-/// Your block store on one machine, which [`CidBlocks`](crate::CidBlocks) replicates. Implement it with `async fn`.
+/// Your block store on one machine, which `CidBlocks` replicates. Implement it with `async fn`.
 ///
 /// The key is either the whole CID or only its multihash, as in Kubo's stores. A member deletes no copy while any replicated CID
 /// has its multihash. The store needn't verify hashes, and a batch needn't be atomic. Reads and flushes may run beside any other call.
@@ -64,7 +64,7 @@ pub trait CidStore: Send + Sync + 'static {
 
     /// Whether the store has any block; `None` if it can't tell. Only a member with a new Raft directory asks.
     ///
-    /// After `Some(false)`, [`delete_untracked`](crate::CidBlocks::delete_untracked) needs no further consent.
+    /// After `Some(false)`, `CidBlocks::delete_untracked` needs no further consent.
     fn has_any(&self) -> impl Future<Output = Option<bool>> + Send {
         async { None }
     }
