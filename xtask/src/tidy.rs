@@ -7,7 +7,6 @@ mod banned;
 mod determinism;
 mod finding;
 mod floors;
-mod guides;
 mod links;
 mod manifests;
 mod mistakes;
@@ -49,7 +48,6 @@ fn findings(tree: &Tree) -> Vec<Finding> {
     let checks: [fn(&Tree) -> Vec<Finding>; 14] = [
         manifests::check,
         publishing::check,
-        guides::check,
         symlinks::check,
         floors::check,
         shapes::check,

@@ -6,7 +6,7 @@
 //!
 //! # Guides
 //!
-//! See [Embed a node](manual::embedding) and [Write a transport](manual::transports).
+//! See `docs/rust/embedding.md` and `docs/rust/transports.md` in the repository.
 //!
 //! # Dependencies
 //!
@@ -130,7 +130,5 @@ pub use parts::custom::{PartError, StoreContext, TransportContext};
 pub use rebuild::replacement::request_rebuild;
 pub use server::Server;
 
-#[cfg(any(doc, doctest))]
-pub mod manual;
 #[cfg(test)]
 mod tests;

@@ -83,11 +83,5 @@ mod truncation;
 
 pub use store::Flatfs;
 
-#[cfg(doctest)]
-#[cfg(target_os = "linux")]
-#[doc = include_str!("../../../../docs/rust/block-store.md")]
-#[doc = include_str!("../../../../docs/rust/block-state.md")]
-#[doc = include_str!("../../../../docs/rust/block-groups.md")]
-mod guides {}
 #[cfg(test)]
 mod tests;

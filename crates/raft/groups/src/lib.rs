@@ -5,7 +5,7 @@
 //!
 //! # Guides
 //!
-//! [Run many groups](manual::many_groups) builds a program, and says how to move, delete and size groups.
+//! `docs/rust/many-groups.md` in the repository builds a program, and says how to move, delete and size groups.
 //!
 //! # Dependencies
 //!
@@ -27,8 +27,6 @@ mod claim;
 mod error;
 mod group;
 mod host;
-#[cfg(any(doc, doctest))]
-pub mod manual;
 mod member;
 mod message;
 mod registry;

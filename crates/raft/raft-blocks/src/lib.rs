@@ -12,9 +12,8 @@
 //!
 //! # Guides
 //!
-//! [Replicate your own block store](manual::block_store) builds a durable member.
-//! [Keep your own state beside the blocks](manual::block_state) adds names to it.
-//! [Operate a replicated block store](manual::block_groups) covers existing data, membership changes and failures.
+//! The guides are in the repository's `docs/rust`. `block-store.md` builds a durable member, and `block-state.md` adds names
+//! to it. `block-groups.md` covers existing data, membership changes and failures.
 //!
 //! # Dependencies
 //!
@@ -132,9 +131,6 @@ mod key;
 mod labels;
 mod list;
 mod log_entries;
-// `blockraft-flatfs` tests the guides, since they use its store.
-#[cfg(all(doc, not(doctest)))]
-pub mod manual;
 mod parking;
 mod reads;
 mod recent_deletes;

@@ -28,7 +28,7 @@ use crate::replica::needs_restart;
 /// Your commands, and what they do to an ordered key-value state and to the blocks.
 ///
 /// The library stores that state, and takes care of snapshots, restarts and repairs. [`CidBlocks::with_state`] makes an
-/// application of it, and [`StateNode`](crate::StateNode) has the calls. The guide [Keep your own state beside the blocks](crate::manual::block_state)
+/// application of it, and [`StateNode`](crate::StateNode) has the calls. `docs/rust/block-state.md` in the repository
 /// builds a program.
 ///
 /// # Example

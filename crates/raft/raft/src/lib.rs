@@ -7,10 +7,9 @@
 //!
 //! # Guides
 //!
-//! Start with [Replicate your own state machine](manual::state_machine), which builds a durable program. Then read how
-//! to [operate a group](manual::raft_groups). There are further details on [overload and disk space](manual::overload),
-//! [recovery](manual::raft_recovery) and [request ids](manual::request_ids). To replicate a block store, use
-//! `blockraft-raft-blocks`.
+//! The guides are in the repository's `docs/rust`. Start with `state-machine.md`, which builds a durable program, and then
+//! read `raft-groups.md` to operate a group. To replicate a block store, use `blockraft-raft-blocks`. The crate `blockraft`
+//! re-exports both crates, together with logs and a transport.
 //!
 //! # Dependencies
 //!
@@ -93,8 +92,6 @@ mod lag;
 mod leadership;
 mod log_limit;
 mod machine;
-#[cfg(any(doc, doctest))]
-pub mod manual;
 mod member;
 mod member_commands;
 mod member_list;

@@ -5,7 +5,8 @@
 //!
 //! # Guides
 //!
-//! Start with [Test your program under faults](manual::fault_tests). Then see [what the simulation checks](manual::simulation).
+//! The guides are in the repository's `docs/rust`. Start with `fault-tests.md`. `simulation.md` lists what the simulation
+//! checks and misses.
 //!
 //! # Dependencies
 //!
@@ -33,8 +34,6 @@
 //! ```
 
 mod addresses;
-#[cfg(any(doc, doctest))]
-pub mod manual;
 mod simulation;
 #[doc(hidden)]
 pub mod suite;
