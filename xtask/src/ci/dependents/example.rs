@@ -94,7 +94,7 @@ mod tests {
         for page in [include_str!("../../../../README.md"), include_str!("../../../../docs/rust/state-machine.md")] {
             let example = Example::of(page, GIT, "here").unwrap();
             assert!(example.source.contains("fn main()"));
-            assert!(example.dependencies.contains("blockraft-raft = { here }"));
+            assert!(example.dependencies.contains("blockraft = { here }"));
             assert!(Example::of(&page.replace(GIT, "elsewhere"), GIT, "here").is_err());
         }
     }
