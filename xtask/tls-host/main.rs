@@ -6,8 +6,9 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
-use blockraft_transport::{Binding, Incoming, Peer, Probe, Transport, TransportOpener};
-use blockraft_transport_quic::{AdmitAll, Authority, Quic, QuicConfig, QuicLimits, QuicTransport, ResetKey, Subject};
+use blockraft::quic::Quic;
+use blockraft::transport::{Binding, Incoming, Peer, Probe, Transport, TransportOpener};
+use blockraft_transport_quic::{AdmitAll, Authority, QuicConfig, QuicLimits, QuicTransport, ResetKey, Subject};
 use blockraft_types::{BootNonce, ClusterId, Incarnation, NodeId};
 use tokio::net::UdpSocket;
 

@@ -1,4 +1,4 @@
-//! Uses the repository as other projects do: installs the program from a git URL, and builds programs on single crates.
+//! Uses the repository as other projects do: installs the program from a git URL, and builds programs on our crates.
 
 mod builds;
 mod embedding;
@@ -29,11 +29,14 @@ pub(crate) fn check(workspace: &Workspace) -> Result<()> {
     let url = repository.url.as_str();
     Readme::default().check(workspace, &repository, scratch.path())?;
 
-    let started = Instant::now();
-    let guide = Example::of(&repository.read("docs/rust/state-machine.md")?, GIT, &repository.dependency())?;
-    guide.write(workspace, scratch.path(), "guide")?;
-    build_without_cpp(scratch.path(), "guide")?;
-    println!("Built the guide's program, without C++ or libclang, in {} s.", started.elapsed().as_secs());
+    for name in ["state-machine", "block-store"] {
+        let started = Instant::now();
+        let guide = Example::of(&repository.read(&format!("docs/rust/{name}.md"))?, GIT, &repository.dependency())?;
+        let package = guide.write(workspace, scratch.path(), name)?;
+        build_without_cpp(scratch.path(), name)?;
+        check_absent(&package, &["blockraft-node", "blockraft-protocol", "libp2p"], name)?;
+        println!("Built the program of {name}.md, without C++ or libclang, in {} s.", started.elapsed().as_secs());
+    }
 
     let (manifest, commit) = (repository.read("Cargo.toml")?, repository.commit()?);
     let builds = Builds::prepare(&manifest, programs::target(workspace)?, scratch.path(), &commit)?;
@@ -43,7 +46,7 @@ pub(crate) fn check(workspace: &Workspace) -> Result<()> {
     let started = Instant::now();
     let installed = scratch.path().join("installed");
     let mut install = builds.cargo("install");
-    install.args(["--locked", "--debug", "--git", url, "--root"]).arg(&installed).arg("blockraft");
+    install.args(["--locked", "--debug", "--git", url, "--root"]).arg(&installed).arg("blockraft-cli");
     process::run(install.arg("--config").arg(&config), LIMIT)?;
     let said = process::capture(Command::new(installed.join("bin/blockraft")).arg("--version"))?;
     println!("Installed {} in {} s.", said.trim(), started.elapsed().as_secs());

@@ -18,7 +18,10 @@ pub(crate) fn check_features(workspace: &Workspace) -> Result<()> {
     let mut library = Vec::from_iter(workspace.library()?.iter().map(|member| format!("--package={}", member.name)));
     library.extend(["--edges=normal,build", "--no-default-features", "--features"].map(String::from));
     library.push("blockraft-transport-quic/aws-lc-rs".to_owned());
+    let facade =
+        ["--package=blockraft", "--edges=normal,build", "--no-default-features", "--features=aws-lc-rs,rocksdb"];
     for (build, arguments, expected) in [
+        ("`blockraft` with the feature `aws-lc-rs`", Vec::from(facade.map(String::from)), "aws_lc_rs"),
         ("the library with the feature `aws-lc-rs`", library, "aws_lc_rs"),
         ("the workspace", vec!["--workspace".to_owned()], "ring"),
     ] {
@@ -57,9 +60,9 @@ fn build_host(workspace: &Workspace, scratch: &Path, features: &[&str]) -> Resul
     let crates = workspace.root().join("crates");
     let crates = crates.display();
     let dependencies = format!(
-        "blockraft-transport.path = '{crates}/blockraft-transport'
-blockraft-transport-quic = {{ path = '{crates}/blockraft-transport-quic', default-features = false, features = {features:?} }}
-blockraft-types.path = '{crates}/blockraft-types'
+        "blockraft = {{ path = '{crates}/blockraft', default-features = false, features = {features:?} }}
+blockraft-transport-quic = {{ path = '{crates}/adapters/transport-quic', default-features = false }}
+blockraft-types.path = '{crates}/base/types'
 rustls = '0.23'
 tokio = {{ version = '1', features = ['macros', 'rt'] }}"
     );

@@ -90,11 +90,16 @@ mod tests {
     use super::{Example, GIT, first_in};
 
     #[test]
-    fn the_readme_and_the_guide_have_a_program_with_git_dependencies() {
-        for page in [include_str!("../../../../README.md"), include_str!("../../../../docs/rust/state-machine.md")] {
+    fn the_readme_and_the_guides_have_a_program_on_one_of_our_crates() {
+        for page in [
+            include_str!("../../../../README.md"),
+            include_str!("../../../../docs/rust/state-machine.md"),
+            include_str!("../../../../docs/rust/block-store.md"),
+        ] {
             let example = Example::of(page, GIT, "here").unwrap();
             assert!(example.source.contains("fn main()"));
             assert!(example.dependencies.contains("blockraft = { here }"));
+            assert_eq!(example.dependencies.matches("blockraft").count(), 1);
             assert!(Example::of(&page.replace(GIT, "elsewhere"), GIT, "here").is_err());
         }
     }
