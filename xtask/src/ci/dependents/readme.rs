@@ -69,7 +69,7 @@ fn from_packages(workspace: &Workspace, repository: &Repository, scratch: &Path,
     Ok(example)
 }
 
-/// Our crates that the dependencies need. Cargo would warn of a patch for any other.
+/// Our crates that the dependencies need, with any of their features. Cargo warns of each unused patch.
 fn needed<'a>(members: &'a [Member], dependencies: &str) -> BTreeSet<&'a str> {
     let is_named = |name: &&str| dependencies.lines().any(|line| line.split(' ').next() == Some(*name));
     let mut open: Vec<&str> = members.iter().map(|member| member.name.as_str()).filter(is_named).collect();
