@@ -1,7 +1,12 @@
 //! `cargo xtask deps`: prints the dependencies between crates, and checks them against the layers.
 //!
-//! A crate declares its layer as `floor` in `[package.metadata.blockraft]`, and may depend only on lower layers. Its
-//! tests may also depend on its own layer.
+//! A crate's directory is its layer. These rules apply to normal and build dependencies, but not to dev-dependencies:
+//!
+//! 1. `base`, `raft` and `adapters` depend only on `base` and on their own directory.
+//! 2. `ipfs` may also use `core`, `driver` and `peers` from `raft`.
+//! 3. Only the crates directly in `crates` choose adapters.
+//!
+//! No crate in `crates` depends on an example, a test package or a tool.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
@@ -9,6 +14,7 @@ use std::fmt::Write;
 use anyhow::{Result, ensure};
 use clap::Args;
 
+use crate::layer::Layer;
 use crate::workspace::{Member, Workspace};
 
 /// Print the dependencies between crates; fail if one violates the layers
@@ -24,7 +30,7 @@ impl Deps {
             eprintln!("\n{violation}");
         }
         ensure!(violations.is_empty(), "layering violations: {}", violations.len());
-        println!("\nEvery crate depends only on lower layers.");
+        println!("\nAll dependencies follow the layers.");
         Ok(())
     }
 }
@@ -32,16 +38,16 @@ impl Deps {
 /// The crates by layer, the highest first, with their dependencies.
 fn table(members: &[Member]) -> String {
     let width = members.iter().map(|member| short_name(&member.name).len()).max().unwrap_or(0);
-    let mut layers: BTreeMap<Option<u8>, Vec<&Member>> = BTreeMap::new();
+    let mut layers: BTreeMap<Option<Layer>, Vec<&Member>> = BTreeMap::new();
     for member in members {
-        layers.entry(member.floor).or_default().push(member);
+        layers.entry(Layer::of(&member.folder)).or_default().push(member);
     }
     let mut text = String::new();
-    for (layer, members) in layers.iter().rev() {
-        let name = layer.map_or_else(|| "layer ?".to_owned(), |layer| format!("layer {layer}"));
+    for (layer, members) in &layers {
+        let name = layer.map_or("?", Layer::name);
         for (index, member) in members.iter().enumerate() {
-            let label = if index == 0 { name.as_str() } else { "" };
-            let line = format!("{label:<7}  {:<width$}  {}", short_name(&member.name), list("→", &member.needs));
+            let label = if index == 0 { name } else { "" };
+            let line = format!("{label:<9}  {:<width$}  {}", short_name(&member.name), list("→", &member.needs));
             writeln!(text, "{}", line.trim_end()).expect("writing to a String can't fail");
         }
         text.push('\n');
@@ -52,7 +58,7 @@ fn table(members: &[Member]) -> String {
     }
     for member in tests {
         let test_only: BTreeSet<String> = member.tests_need.difference(&member.needs).cloned().collect();
-        writeln!(text, "         {:<width$}  {}", short_name(&member.name), list("⇢", &test_only))
+        writeln!(text, "           {:<width$}  {}", short_name(&member.name), list("⇢", &test_only))
             .expect("writing to a String can't fail");
     }
     text
@@ -60,41 +66,49 @@ fn table(members: &[Member]) -> String {
 
 /// A message with a fix for each forbidden dependency, and for each crate without a layer.
 fn violations(members: &[Member]) -> Vec<String> {
-    let layers: BTreeMap<&str, Option<u8>> =
-        members.iter().map(|member| (member.name.as_str(), member.floor)).collect();
-    let layer_of = |name: &str| layers.get(name).copied().flatten();
     let mut violations = Vec::new();
     for member in members {
-        let Some(layer) = member.floor else {
+        let Some(layer) = Layer::of(&member.folder) else {
             violations.push(format!(
-                "{} declares no layer.\n  Fix: add `[package.metadata.blockraft]` with `floor = N` to {}/Cargo.toml. \
+                "{} is in no layer.\n  Fix: move {} to `crates`, or to its `base`, `raft`, `adapters` or `ipfs`. \
                  ARCHITECTURE.md describes the layers.",
                 member.name,
                 member.folder.display()
             ));
             continue;
         };
-        for dependency in &member.needs {
-            if let Some(other) = layer_of(dependency).filter(|other| *other >= layer) {
+        for dependency in members.iter().filter(|other| member.needs.contains(&other.name)) {
+            if let Some(other) = Layer::of(&dependency.folder)
+                && let Some(rule) = violated_rule(layer, other, &dependency.name)
+            {
                 violations.push(format!(
-                    "{} (layer {layer}) depends on {dependency} (layer {other}), which is not in a lower layer.\n  \
-                     Fix: move the type that both need into a crate below both, or let the higher crate pass it in \
-                     as data or as a trait object.",
-                    member.name
-                ));
-            }
-        }
-        for dependency in &member.tests_need {
-            if let Some(other) = layer_of(dependency).filter(|other| *other > layer) {
-                violations.push(format!(
-                    "The tests of {} (layer {layer}) depend on {dependency} (layer {other}).\n  Fix: move tests that \
-                     need a higher layer to the crate in `tests`.",
-                    member.name
+                    "{} ({}) depends on {} ({}), but {rule}.\n  Fix: move what both need into `crates/base`, or let \
+                     the caller pass it in as data or as a trait object.",
+                    member.name,
+                    layer.name(),
+                    dependency.name,
+                    other.name()
                 ));
             }
         }
     }
     violations
+}
+
+/// The rule, if any, that forbids a crate in the layer `from` to depend on `dependency` in the layer `to`.
+fn violated_rule(from: Layer, to: Layer, dependency: &str) -> Option<&'static str> {
+    match (from, to) {
+        _ if from == to => None,
+        (Layer::Unshipped, _) | (_, Layer::Base) => None,
+        (_, Layer::Unshipped) => Some("shipped crates don't depend on examples, tests or tools"),
+        (Layer::Top, _) => None,
+        (_, Layer::Adapters) => Some("only top-level crates choose adapters"),
+        (Layer::Ipfs, Layer::Raft) if RAFT_CRATES_FOR_IPFS.contains(&dependency) => None,
+        (Layer::Ipfs, _) => Some("`ipfs` depends only on `base`, its own directory, `core`, `driver` and `peers`"),
+        (Layer::Base | Layer::Raft | Layer::Adapters, _) => {
+            Some("this layer depends only on `base` and its own directory")
+        }
+    }
 }
 
 fn list(prefix: &str, dependencies: &BTreeSet<String>) -> String {
@@ -109,57 +123,84 @@ fn short_name(name: &str) -> &str {
     name.strip_prefix("blockraft-").unwrap_or(name)
 }
 
+const RAFT_CRATES_FOR_IPFS: [&str; 3] = ["blockraft-core", "blockraft-driver", "blockraft-peers"];
+
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use super::{table, violations};
     use crate::workspace::Member;
 
-    fn member(name: &str, layer: Option<u8>, needs: &[&str], tests_need: &[&str]) -> Member {
+    fn member(directory: &str) -> Member {
         Member {
-            name: name.to_owned(),
-            folder: format!("crates/{name}").into(),
+            name: format!("blockraft-{}", directory.rsplit('/').next().unwrap()),
+            folder: directory.into(),
             description: None,
             published: true,
-            floor: layer,
-            needs: needs.iter().map(ToString::to_string).collect(),
-            tests_need: tests_need.iter().map(ToString::to_string).collect(),
-            registry_needs: std::collections::BTreeSet::new(),
+            needs: BTreeSet::new(),
+            tests_need: BTreeSet::new(),
+            registry_needs: BTreeSet::new(),
             features: Vec::new(),
         }
     }
 
+    /// Two crates, of which the first depends on the second.
+    fn pair(from: &str, to: &str) -> [Member; 2] {
+        let dependency = member(to);
+        [Member { needs: [dependency.name.clone()].into(), ..member(from) }, dependency]
+    }
+
     #[test]
-    fn dependencies_on_lower_layers_pass_and_are_listed_by_layer() {
-        let members = [
-            member("blockraft-core", Some(1), &["blockraft-types"], &[]),
-            member("blockraft-types", Some(0), &[], &[]),
+    fn each_layer_may_depend_on_exactly_these_crates() {
+        let all = [
+            "crates/base/types",
+            "crates/raft/core",
+            "crates/raft/driver",
+            "crates/raft/peers",
+            "crates/raft/raft",
+            "crates/adapters/flatfs",
+            "crates/ipfs/node",
+            "crates/server",
+            "examples/queue",
+            "tests/sim",
+            "xtask",
         ];
-        assert!(violations(&members).is_empty());
-        assert_eq!(table(&members), "layer 1  core   → types\n\nlayer 0  types\n\n");
+        for (from, expected) in [
+            ("crates/base/a", "types"),
+            ("crates/raft/a", "types core driver peers raft"),
+            ("crates/adapters/a", "types flatfs"),
+            ("crates/ipfs/a", "types core driver peers node"),
+            ("crates/a", "types core driver peers raft flatfs node server"),
+            ("xtask/a", "types core driver peers raft flatfs node server queue sim xtask"),
+        ] {
+            let allowed = all.into_iter().filter(|to| violations(&pair(from, to)).is_empty());
+            let names = Vec::from_iter(allowed.filter_map(|to| to.rsplit('/').next()));
+            assert_eq!(names.join(" "), expected, "{from}");
+        }
     }
 
     #[test]
-    fn a_dependency_on_a_higher_layer_is_reported() {
-        let members = [member("low", Some(0), &["high"], &[]), member("high", Some(1), &[], &[])];
-        assert!(violations(&members).first().unwrap().starts_with("low (layer 0) depends on high (layer 1)"));
+    fn a_violation_names_both_crates_and_the_rule() {
+        let found = violations(&pair("crates/ipfs/node", "crates/adapters/flatfs"));
+        let expected = "blockraft-node (ipfs) depends on blockraft-flatfs (adapters), but only top-level crates";
+        assert!(found.first().unwrap().starts_with(expected), "{found:?}");
     }
 
     #[test]
-    fn only_tests_may_depend_on_the_same_layer() {
-        let members = [member("left", Some(1), &["right"], &[]), member("right", Some(1), &[], &["left"])];
-        let violations = violations(&members);
-        assert_eq!(violations.len(), 1);
-        assert!(violations.first().unwrap().starts_with("left (layer 1) depends on right (layer 1)"));
+    fn tests_may_depend_on_any_crate() {
+        let types = Member { tests_need: ["blockraft-sim".to_owned()].into(), ..member("crates/base/types") };
+        assert!(violations(&[types, member("tests/sim")]).is_empty());
     }
 
     #[test]
-    fn tests_that_depend_on_a_higher_layer_are_reported() {
-        let members = [member("low", Some(0), &[], &["high"]), member("high", Some(1), &[], &[])];
-        assert!(violations(&members).first().unwrap().starts_with("The tests of low (layer 0) depend on high"));
+    fn a_crate_in_an_unknown_directory_is_reported() {
+        assert!(violations(&[member("crates/other/a")]).first().unwrap().contains("is in no layer"));
     }
 
     #[test]
-    fn a_crate_without_a_layer_is_reported() {
-        assert!(violations(&[member("lost", None, &[], &[])]).first().unwrap().contains("declares no layer"));
+    fn crates_are_listed_by_layer() {
+        let members = pair("crates/raft/core", "crates/base/types");
+        assert_eq!(table(&members), "raft       core   → types\n\nbase       types\n\n");
     }
 }

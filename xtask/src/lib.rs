@@ -31,6 +31,7 @@ pub mod tool;
 pub mod workspace;
 
 mod graph;
+mod layer;
 mod mistakes;
 mod planting;
 mod rustdoc;

@@ -6,7 +6,6 @@ mod absence;
 mod banned;
 mod determinism;
 mod finding;
-mod floors;
 mod links;
 mod manifests;
 mod mistakes;
@@ -14,7 +13,6 @@ mod paths;
 mod proofs;
 mod publishing;
 mod shapes;
-mod symlinks;
 mod tree;
 mod warnings;
 
@@ -25,7 +23,7 @@ use crate::tidy::finding::Finding;
 use crate::tidy::tree::Tree;
 use crate::workspace::Workspace;
 
-/// Check the repository's conventions: file headers and sizes, links, manifests, layers, banned calls, mutations
+/// Check the repository's conventions: file headers and sizes, links, manifests, banned calls, mutations
 #[derive(Debug, Args)]
 pub(crate) struct Tidy {}
 
@@ -45,11 +43,9 @@ impl Tidy {
 }
 
 fn findings(tree: &Tree) -> Vec<Finding> {
-    let checks: [fn(&Tree) -> Vec<Finding>; 14] = [
+    let checks: [fn(&Tree) -> Vec<Finding>; 11] = [
         manifests::check,
         publishing::check,
-        symlinks::check,
-        floors::check,
         shapes::check,
         proofs::check,
         absence::check,

@@ -8,6 +8,7 @@ use std::process::Command;
 use anyhow::{Context, Result};
 use serde::Deserialize;
 
+use crate::layer::Layer;
 use crate::process;
 
 /// This repository's checkout.
@@ -25,8 +26,6 @@ pub struct Member {
     pub description: Option<String>,
     /// Whether the manifest allows publishing.
     pub published: bool,
-    /// From `[package.metadata.blockraft]`.
-    pub floor: Option<u8>,
     /// The crates of the workspace that this crate needs to build.
     pub needs: BTreeSet<String>,
     /// The crates of the workspace that only tests, examples and benchmarks need.
@@ -76,12 +75,15 @@ impl Workspace {
         parse_members(&text)
     }
 
-    /// The crates of the Raft library, according to `crates/README.md`.
+    /// The crates of the Raft library: `blockraft`, and those in `base`, `raft` and `adapters` that aren't only for the
+    /// IPFS node.
     pub fn library(&self) -> Result<Vec<Member>> {
-        let page = fs::read_to_string(self.root.join("crates/README.md")).context("can't read crates/README.md")?;
-        let section = page.split("\n## ").find(|section| section.starts_with("The Raft library"));
-        let section = section.context("crates/README.md has no section `The Raft library`")?;
-        Ok(self.members()?.into_iter().filter(|member| section.contains(&format!("| `{}` |", member.name))).collect())
+        let mut members = self.members()?;
+        members.retain(|member| {
+            let is_lower = matches!(Layer::of(&member.folder), Some(Layer::Base | Layer::Raft | Layer::Adapters));
+            member.name == "blockraft" || (is_lower && !NODE_STORAGE.contains(&member.name.as_str()))
+        });
+        Ok(members)
     }
 
     /// All files and symbolic links that git tracks or would track, relative to the root, sorted.
@@ -127,8 +129,6 @@ struct Package {
     manifest_path: PathBuf,
     description: Option<String>,
     publish: Option<Vec<String>>,
-    #[serde(default)]
-    metadata: serde_json::Value,
     dependencies: Vec<Dependency>,
     features: std::collections::BTreeMap<String, Vec<String>>,
 }
@@ -153,7 +153,6 @@ fn parse_members(text: &str) -> Result<Vec<Member>> {
                 folder: folder.strip_prefix(&metadata.workspace_root).unwrap_or(folder).to_owned(),
                 description: package.description,
                 published: package.publish.is_none_or(|registries| !registries.is_empty()),
-                floor: package.metadata["blockraft"]["floor"].as_u64().and_then(|floor| u8::try_from(floor).ok()),
                 needs: BTreeSet::new(),
                 tests_need: BTreeSet::new(),
                 registry_needs: BTreeSet::new(),
@@ -192,6 +191,9 @@ fn walk(root: &Path) -> Result<Vec<PathBuf>> {
     }
     Ok(files)
 }
+
+/// The interfaces and adapters that only the IPFS node uses.
+const NODE_STORAGE: [&str; 4] = ["blockraft-catalog-rocksdb", "blockraft-objects", "blockraft-objects-age", "blockraft-objects-s3"];
 
 #[cfg(test)]
 mod tests;

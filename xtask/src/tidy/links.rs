@@ -9,7 +9,7 @@ use crate::tidy::tree::Tree;
 
 pub(crate) fn check(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
-    for file in tree.files.iter().filter(|file| file.path.ends_with(".md") && !file.is_packed_guide()) {
+    for file in tree.files.iter().filter(|file| file.path.ends_with(".md")) {
         for (line, target) in links(&file.text) {
             if let Some(what) = broken(tree, &file.path, &target) {
                 findings.push(Finding::at_line(&file.path, line, what, "mend the link, or remove it"));

@@ -1,4 +1,4 @@
-//! Checks the manifest of each crate: description, floor, shared lints, no features, and the versions of Rust and of our crates.
+//! Checks the manifest of each crate: description, shared lints, features, directory, and the versions of Rust and of our crates.
 
 use crate::tidy::finding::Finding;
 use crate::tidy::tree::Tree;
@@ -52,7 +52,6 @@ fn of_member(tree: &Tree, member: &Member) -> Vec<Finding> {
     };
     let described = member.description.as_deref().is_some_and(|sentence| !sentence.trim().is_empty());
     expect(described, "no description", "say in one sentence what the crate is, for those who meet it on a registry");
-    expect(member.floor.is_some(), "no floor", "add `[package.metadata.blockraft]` with `floor = N`");
     expect(
         inherits(text, "[lints]", "workspace = true"),
         "the workspace's lints don't apply",
@@ -65,14 +64,18 @@ fn of_member(tree: &Tree, member: &Member) -> Vec<Finding> {
             "inherit it: `key.workspace = true`",
         );
     }
-    let features: &[&str] =
-        if member.name == "blockraft-transport-quic" { &["aws-lc-rs", "default", "ring"] } else { &[] };
-    expect(member.features == features, "it has features of its own", "make what can be swapped a crate");
-    let in_crates = member.folder.parent().is_some_and(|parent| parent.ends_with("crates"));
+    let features: &[&str] = match member.name.as_str() {
+        "blockraft" => &["aws-lc-rs", "blocks", "default", "ring", "rocksdb"],
+        "blockraft-transport-quic" => &["aws-lc-rs", "default", "ring"],
+        _ => &[],
+    };
+    expect(member.features == features, "it has unexpected features", "make what can be swapped a crate");
+    let names = [member.name.as_str(), member.name.trim_start_matches("blockraft-")];
+    let is_checked = member.folder.starts_with("crates") || member.folder.starts_with("examples");
     expect(
-        !in_crates || member.folder.ends_with(&member.name),
-        "the folder has another name than the crate",
-        "give both the same name",
+        !is_checked || names.iter().any(|name| member.folder.ends_with(name)),
+        "the directory isn't named after the package",
+        "use the package's name, with or without `blockraft-`",
     );
     findings
 }
@@ -95,7 +98,7 @@ mod tests {
     const TOOLCHAIN: (&str, &str) = ("rust-toolchain.toml", "channel = \"1.100.1\"");
 
     fn tree(manifest: &str) -> Tree {
-        Tree::of_files(&[("crates/a/Cargo.toml", manifest)]).with_member("a", 1)
+        Tree::of_files(&[("crates/a/Cargo.toml", manifest)]).with_member("a")
     }
 
     #[test]
@@ -115,7 +118,7 @@ mod tests {
     fn a_crate_must_inherit_the_rust_version() {
         let manifest = WHOLE.replace("rust-version.workspace = true", "rust-version = \"1.100\"");
         let files = [("crates/a/Cargo.toml", manifest.as_str()), TOOLCHAIN];
-        let findings = check(&Tree::of_files(&files).with_member("a", 1));
+        let findings = check(&Tree::of_files(&files).with_member("a"));
         assert_eq!(Vec::from_iter(findings.iter().map(|finding| &finding.what)), ["`rust-version` is its own"]);
     }
 
@@ -136,8 +139,18 @@ mod tests {
         }
         let mut undescribed = tree(WHOLE);
         undescribed.members[0].description = None;
-        undescribed.members[0].floor = None;
         undescribed.members[0].features = vec!["fast".to_owned()];
-        assert_eq!(check(&undescribed).len(), 3);
+        assert_eq!(check(&undescribed).len(), 2);
+    }
+
+    #[test]
+    fn the_directory_has_the_name_of_the_package_with_or_without_the_prefix() {
+        let findings = |directory: &str| {
+            let mut tree = Tree::of_files(&[(&format!("{directory}/Cargo.toml"), WHOLE)]).with_member("blockraft-a");
+            tree.members[0].folder = directory.into();
+            check(&tree).len()
+        };
+        assert_eq!(["crates/blockraft-a", "crates/base/a", "tests/b"].map(findings), [0; 3]);
+        assert_eq!(["crates/b", "crates/base/b", "examples/b"].map(findings), [1; 3]);
     }
 }

@@ -74,6 +74,14 @@ mod tests {
     }
 
     #[test]
+    fn the_simulator_and_the_example_services_may_sleep_but_their_tests_may_not() {
+        let findings = |path: String| check(&Tree::of_files(&[(&path, "use tokio::time::sleep;")])).len();
+        for package in ["tests/sim", "examples/job-queue"] {
+            assert_eq!(["src", "tests"].map(|directory| findings(format!("{package}/{directory}/a.rs"))), [0, 1]);
+        }
+    }
+
+    #[test]
     fn the_clock_of_a_suite_may_sleep() {
         let text = "async fn sleep(&self, time: Duration) {\n    tokio::time::sleep(time).await;\n}";
         assert!(check(&Tree::of_files(&[("src/a/tests.rs", text)])).is_empty());

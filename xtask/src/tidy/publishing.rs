@@ -1,7 +1,6 @@
 //! Checks what a registry shows of each published crate: keywords, categories, description and README.
 
 use crate::tidy::finding::Finding;
-use crate::tidy::floors::TABLE;
 use crate::tidy::links::links;
 use crate::tidy::tree::Tree;
 use crate::workspace::Member;
@@ -64,6 +63,8 @@ fn of_readme(tree: &Tree, member: &Member) -> Vec<Finding> {
         .collect()
 }
 
+const TABLE: &str = "crates/README.md";
+
 const INTERNAL: &str = "Internal to blockraft: ";
 
 /// The categories of crates.io that we use.
@@ -76,7 +77,6 @@ const CATEGORIES: &[&str] = &[
     "data-structures",
     "database",
     "database-implementations",
-    "development-tools::build-utils",
     "development-tools::testing",
     "encoding",
     "filesystem",
@@ -96,7 +96,7 @@ mod tests {
 
     fn findings(manifest: &str, readme: &str, table: &str) -> usize {
         let files = [("crates/a/Cargo.toml", manifest), ("crates/a/README.md", readme), (TABLE, table)];
-        check(&Tree::of_files(&files).with_member("a", 1)).len()
+        check(&Tree::of_files(&files).with_member("a")).len()
     }
 
     #[test]
@@ -118,7 +118,7 @@ mod tests {
     #[test]
     fn exactly_the_internal_crates_say_so() {
         let internal = MANIFEST.replace("A log", INTERNAL);
-        let (listed, later) = ("\n## Internal crates\n| 1 | `a` |", "\n## Internal crates\n## Others\n| 1 | `a` |");
+        let (listed, later) = ("\n## Internal crates\n| `a` |", "\n## Internal crates\n## Others\n| `a` |");
         assert_eq!([listed, later].map(|table| findings(&internal, "", table)), [0, 1]);
         assert_eq!([listed, later].map(|table| findings(MANIFEST, "", table)), [1, 0]);
     }

@@ -1,6 +1,7 @@
 //! The crates and all text files under version control, in memory.
 
 use std::fs;
+use std::path::Path;
 
 use anyhow::Result;
 
@@ -12,8 +13,6 @@ use crate::workspace::{Member, Workspace};
 pub(crate) struct Tree {
     pub(crate) members: Vec<Member>,
     pub(crate) files: Vec<TextFile>,
-    /// The paths of all symbolic links. A link to a text file is also in `files`.
-    pub(crate) symlinks: Vec<String>,
 }
 
 /// A UTF-8 file.
@@ -27,16 +26,12 @@ pub(crate) struct TextFile {
 impl Tree {
     pub(crate) fn read(workspace: &Workspace) -> Result<Self> {
         let mut files = Vec::new();
-        let mut symlinks = Vec::new();
         for path in workspace.files()? {
-            if workspace.root().join(&path).is_symlink() {
-                symlinks.push(path.to_string_lossy().into_owned());
-            }
             if let Ok(text) = fs::read_to_string(workspace.root().join(&path)) {
                 files.push(TextFile { path: path.to_string_lossy().into_owned(), text });
             }
         }
-        Ok(Self { members: workspace.members()?, files, symlinks })
+        Ok(Self { members: workspace.members()?, files })
     }
 
     pub(crate) fn rust_files(&self) -> impl Iterator<Item = &TextFile> {
@@ -51,17 +46,16 @@ impl Tree {
     pub(crate) fn of_files(files: &[(&str, &str)]) -> Self {
         let files =
             files.iter().map(|(path, text)| TextFile { path: (*path).to_owned(), text: (*text).to_owned() }).collect();
-        Self { members: Vec::new(), files, symlinks: Vec::new() }
+        Self { members: Vec::new(), files }
     }
 
     #[cfg(test)]
-    pub(crate) fn with_member(mut self, name: &str, floor: u8) -> Self {
+    pub(crate) fn with_member(mut self, name: &str) -> Self {
         self.members.push(Member {
             name: name.to_owned(),
             folder: format!("crates/{name}").into(),
             description: Some("What it is".to_owned()),
             published: true,
-            floor: Some(floor),
             needs: std::collections::BTreeSet::new(),
             tests_need: std::collections::BTreeSet::new(),
             registry_needs: std::collections::BTreeSet::new(),
@@ -81,15 +75,18 @@ impl TextFile {
         Source::parse(&self.text).ok()
     }
 
-    /// Whether the whole file is a test: `tests.rs`, or a file in a folder `tests` but not in `examples`.
+    /// Whether the whole file is a test: `tests.rs`, or a file in a directory `tests` but not in `examples`. The
+    /// simulator and the example services are programs, so only the path inside their package counts.
     pub(crate) fn is_test(&self) -> bool {
-        let within = |name| self.path.split('/').any(|folder| folder == name);
+        let inner = ["tests/sim/", "examples/"].into_iter().find_map(|prefix| self.path.strip_prefix(prefix));
+        let within = |name| inner.unwrap_or(&self.path).split('/').any(|directory| directory == name);
         self.name() == "tests.rs" || (within("tests") && !within("examples"))
     }
 
-    /// Whether the file is a crate's symbolic link to a page of `docs/rust`.
-    pub(crate) fn is_packed_guide(&self) -> bool {
-        self.path.starts_with("crates/") && self.path.split('/').nth(2) == Some("guides")
+    /// Whether the file is in one of `modules`: paths without `.rs`, each for a file and the directory of that name.
+    pub(crate) fn is_in(&self, modules: &[&str]) -> bool {
+        let path = Path::new(&self.path).with_extension("");
+        modules.iter().any(|module| path.starts_with(module))
     }
 
     /// Lines with their numbers, from 1.

@@ -8,10 +8,10 @@ fn a_locked_version_is_found_by_its_exact_name() {
 }
 
 #[test]
-fn members_carry_their_layer_and_both_kinds_of_dependencies() {
+fn members_carry_their_directory_and_both_kinds_of_dependencies() {
     let text = r#"{"workspace_root": "/w", "packages": [{
         "name": "upper", "manifest_path": "/w/crates/upper/Cargo.toml", "description": "d",
-        "metadata": {"blockraft": {"floor": 3}}, "features": {},
+        "features": {},
         "dependencies": [
             {"name": "lower", "kind": null, "path": "/w/crates/lower"},
             {"name": "fixture", "kind": "dev", "path": "/w/crates/fixture"},
@@ -19,7 +19,6 @@ fn members_carry_their_layer_and_both_kinds_of_dependencies() {
         ]}]}"#;
     let members = parse_members(text).unwrap();
     let upper = members.first().unwrap();
-    assert_eq!(upper.floor, Some(3));
     assert_eq!(upper.folder.to_str(), Some("crates/upper"));
     assert!(upper.needs.iter().eq(["lower"]));
     assert!(upper.tests_need.iter().eq(["fixture"]));
