@@ -70,9 +70,8 @@ jobs:
       - name: Test the crates of the Raft library that need no RocksDB
         run: >-
           cargo test --locked --no-fail-fast
-          -p blockraft-blocks -p blockraft-core -p blockraft-driver -p blockraft-flatfs -p blockraft-flatfs-layout
-          -p blockraft-frames -p blockraft-groups -p blockraft-guides
-          -p blockraft-input -p blockraft-log -p blockraft-log-directory -p blockraft-log-file
+          -p blockraft-blocks -p blockraft-core -p blockraft-driver -p blockraft-flatfs -p blockraft-groups
+          -p blockraft-input -p blockraft-log -p blockraft-log-file
           -p blockraft-log-redb -p blockraft-page-cache -p blockraft-peers -p blockraft-platform -p blockraft-raft
           -p blockraft-raft-blocks -p blockraft-raft-metrics -p blockraft-table -p blockraft-table-redb
           -p blockraft-testkit -p blockraft-transport -p blockraft-transport-quic -p blockraft-types

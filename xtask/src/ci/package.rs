@@ -17,12 +17,11 @@ pub(crate) fn check(workspace: &Workspace) -> Result<()> {
     let packages = pack(workspace, workspace.root(), scratch.path())?;
     let mut lacking = Vec::new();
     for (name, directory) in &packages {
-        let source = workspace.root().join("crates").join(name);
-        let files = missing(workspace.root(), &source, directory)?;
+        let files = missing(workspace.root(), directory)?;
         lacking.extend(files.iter().map(|file| format!("{name} lacks {}", file.display())));
     }
     ensure!(lacking.is_empty(), "{}\n  Fix: add a symbolic link, as blockraft-raft has.", lacking.join("\n"));
-    println!("{} packages have both licence texts and their guides.", packages.len());
+    println!("{} packages have both licence texts.", packages.len());
     Ok(())
 }
 
@@ -48,15 +47,11 @@ pub(crate) fn pack(workspace: &Workspace, root: &Path, scratch: &Path) -> Result
     names.into_iter().map(unpack).collect()
 }
 
-/// The licence texts of `root` and the guides of the crate at `source` that the package doesn't hold as regular files.
-fn missing(root: &Path, source: &Path, package: &Path) -> Result<Vec<PathBuf>> {
-    let mut files = Vec::from(["LICENSE-APACHE", "LICENSE-MIT"].map(|name| (root, PathBuf::from(name))));
-    for guide in fs::read_dir(source.join("guides")).into_iter().flatten() {
-        files.push((source, Path::new("guides").join(guide?.file_name())));
-    }
+/// The licence texts of `root` that the package doesn't hold as regular files.
+fn missing(root: &Path, package: &Path) -> Result<Vec<PathBuf>> {
     let mut missing = Vec::new();
-    for (origin, file) in files {
-        let expected = fs::read(origin.join(&file)).with_context(|| format!("can't read {}", file.display()))?;
+    for file in ["LICENSE-APACHE", "LICENSE-MIT"].map(PathBuf::from) {
+        let expected = fs::read(root.join(&file)).with_context(|| format!("can't read {}", file.display()))?;
         let packed = package.join(&file);
         if packed.is_symlink() || !fs::read(packed).is_ok_and(|bytes| bytes == expected) {
             missing.push(file);
@@ -77,19 +72,17 @@ mod tests {
         let [root, package] = [(); 2].map(|()| tempfile::tempdir().unwrap());
         let (root, package) = (root.path(), package.path());
         for directory in [root, package] {
-            fs::create_dir(directory.join("guides")).unwrap();
-            for file in ["LICENSE-APACHE", "LICENSE-MIT", "guides/a.md"] {
+            for file in ["LICENSE-APACHE", "LICENSE-MIT"] {
                 fs::write(directory.join(file), file).unwrap();
             }
         }
-        let found = || missing(root, root, package).unwrap().len();
+        let found = || missing(root, package).unwrap().len();
         assert_eq!(found(), 0);
         fs::write(package.join("LICENSE-MIT"), "../../LICENSE-MIT").unwrap();
         assert_eq!(found(), 1);
-        fs::remove_file(package.join("guides/a.md")).unwrap();
-        assert_eq!(found(), 2);
         fs::remove_file(package.join("LICENSE-APACHE")).unwrap();
+        assert_eq!(found(), 2);
         symlink(root.join("LICENSE-APACHE"), package.join("LICENSE-APACHE")).unwrap();
-        assert_eq!(found(), 3);
+        assert_eq!(found(), 2);
     }
 }

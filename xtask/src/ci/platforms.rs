@@ -64,18 +64,14 @@ const TARGETS: [&str; 2] = ["x86_64-pc-windows-msvc", "aarch64-apple-darwin"];
 const CONDA_RUST: &str = "1.96.0";
 
 /// The crates of the library that need no RocksDB.
-const CRATES: [&str; 25] = [
+const CRATES: [&str; 21] = [
     "blocks",
     "core",
     "driver",
     "flatfs",
-    "flatfs-layout",
-    "frames",
     "groups",
-    "guides",
     "input",
     "log",
-    "log-directory",
     "log-file",
     "log-redb",
     "page-cache",

@@ -77,7 +77,7 @@ pub(crate) const STEPS: &[Step] = &[
     Step::new("providers", "the library lets its host choose the provider of rustls", providers::check_features),
     Step::new("deny", "licences, banned crates and sources of all dependencies", deny::check),
     Step::new("lock", "the lock files of the other workspaces fit our crates", workspaces::check_locks),
-    Step::new("package", "every published crate can be packed, with its licence texts and guides", package::check),
+    Step::new("package", "every published crate can be packed, with its licence texts", package::check),
     Step::new("programs", "the programs of the next steps build", |workspace| runs::build(workspace).map(drop)),
     Step::new("test-build", "the tests build", build_tests).on(Queue::Compiler).after(Queue::Foreground),
     Step::new("clippy", "no warning in any target", clippy).on(Queue::Compiler),

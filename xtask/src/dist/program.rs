@@ -31,7 +31,7 @@ impl Program {
         ];
         let flags = sources.iter().map(|(path, name)| format!("--remap-path-prefix={}={name}", path.display()));
         let mut cargo = workspace.cargo();
-        cargo.args(["build", "--locked", "--profile", PROFILE, "--package", "blockraft", "--bin", "blockraft"]);
+        cargo.args(["build", "--locked", "--profile", PROFILE, "--package", "blockraft-cli", "--bin", "blockraft"]);
         // Cargo separates these flags by this character, so that paths may contain spaces.
         cargo.env("CARGO_ENCODED_RUSTFLAGS", flags.collect::<Vec<_>>().join("\x1f"));
         process::run(&mut cargo, BUILD_TIME_MAX)?;

@@ -17,7 +17,7 @@ pub(crate) struct Release {
 
 impl Release {
     pub(crate) fn of(workspace: &Workspace) -> Result<Self> {
-        let version = workspace.locked_version("blockraft")?.context("Cargo.lock doesn't name blockraft")?;
+        let version = workspace.locked_version("blockraft-cli")?.context("Cargo.lock doesn't name blockraft-cli")?;
         let mut git = Command::new("git");
         git.current_dir(workspace.root()).args(["log", "-1", "--format=%ct"]);
         // A source archive has no commits; any fixed time serves.

@@ -77,7 +77,7 @@ impl Programs {
         };
         setup::ensure_for_production(workspace)?;
         let mut cargo = workspace.cargo();
-        cargo.args(["build", "--locked", "-p", "blockraft", "-p", "blockraft-load", "--bins", "--profile", name]);
+        cargo.args(["build", "--locked", "-p", "blockraft-cli", "-p", "blockraft-load", "--bins", "--profile", name]);
         process::run(&mut cargo, BUILD_TIME_MAX)?;
         Self::inside(&target(workspace)?.join(name))
     }

@@ -58,10 +58,7 @@ const LEFT_OUT_PACKAGES: &[&str] = &[
     "blockraft-server",
     "blockraft-swarm",
     "blockraft-client",
-    "blockraft-service",
     "blockraft-files",
-    "blockraft-graph",
-    "blockraft-backup",
     "blockraft-objects-age",
     "blockraft-blockstore",
     "blockraft-testkit",
@@ -75,7 +72,7 @@ const LEFT_OUT_PACKAGES: &[&str] = &[
     "xtask-e2e",
 ];
 
-const PROGRAM: &str = "blockraft";
+const PROGRAM: &str = "blockraft-cli";
 
 /// Parts of the names of the command-line tests that run: the released data, and three processes that lose their leader.
 const PROGRAM_TESTS: &[&str] = &[
