@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 
 use anyhow::{Result, bail, ensure};
 
+use crate::layer::Layer;
 use crate::process;
 use crate::workspace::Workspace;
 
 /// Fails if a crate of the list below depends on storage, network or a runtime, or another library on libp2p, or if a
 /// crate exceeds its budget, or if the tests of a Raft crate need C++.
 pub(crate) fn check(workspace: &Workspace) -> Result<()> {
-    let members = workspace.members()?;
-    for name in BARE.iter().filter(|name| members.iter().any(|member| member.name == **name)) {
+    for &name in BARE {
         let mut cargo = workspace.cargo();
         cargo.args(["tree", "--locked", "--package", name, "--edges", "normal", "--prefix", "none"]);
         let tree = process::capture(cargo.args(["--format", "{p} {f}"]))?;
@@ -32,7 +32,16 @@ pub(crate) fn check(workspace: &Workspace) -> Result<()> {
         bail!("{user} pulls in libp2p\n  Fix: use the seam `Swarm` of blockraft-node.");
     }
     BUDGETS.iter().try_for_each(|budget| budget.check(workspace))?;
+    check_facade(workspace)?;
     TESTED_WITHOUT_CPP.iter().try_for_each(|name| check_tests_need_no_cpp(workspace, name))
+}
+
+/// With its default features, `blockraft` needs no C++ compiler, and contains nothing of the IPFS node.
+fn check_facade(workspace: &Workspace) -> Result<()> {
+    let members = workspace.members()?;
+    let ipfs = members.iter().filter(|member| Layer::of(&member.folder) == Some(Layer::Ipfs));
+    let banned = Vec::from_iter(ipfs.map(|member| member.name.as_str()).chain(NEED_CPP).chain(["libp2p"]));
+    Budget { name: "blockraft", packages_max: usize::MAX, banned: &banned }.check(workspace)
 }
 
 /// `cargo test -p` also compiles the examples and doctests, which share the dev-dependencies.
@@ -52,13 +61,13 @@ fn check_tests_need_no_cpp(workspace: &Workspace, name: &str) -> Result<()> {
 }
 
 /// What the user of a crate has to compile at most, with build scripts and macros.
-struct Budget {
+struct Budget<'a> {
     name: &'static str,
     packages_max: usize,
-    banned: &'static [&'static str],
+    banned: &'a [&'a str],
 }
 
-impl Budget {
+impl Budget<'_> {
     fn check(&self, workspace: &Workspace) -> Result<()> {
         let mut cargo = workspace.cargo();
         cargo.args(["tree", "--locked", "--package", self.name, "--edges", "normal,build", "--prefix", "none"]);
@@ -88,7 +97,7 @@ impl Budget {
 fn further_users_of_libp2p(inverted_tree: &str) -> Vec<&str> {
     let packages = inverted_tree.lines().filter_map(|line| line.split_whitespace().next());
     packages
-        .filter(|package| !["libp2p", "blockraft-swarm", "blockraft", "blockraft-released"].contains(package))
+        .filter(|package| !["libp2p", "blockraft-swarm", "blockraft-cli", "blockraft-released"].contains(package))
         .collect()
 }
 
@@ -108,8 +117,11 @@ fn heavy(tree: &str) -> Vec<&str> {
         .collect()
 }
 
-const BUDGETS: [Budget; 7] = [
+const BUDGETS: [Budget<'static>; 9] = [
     Budget { name: "blockraft-raft", packages_max: 60, banned: &["cc", "cid"] },
+    Budget { name: "blockraft-core", packages_max: usize::MAX, banned: &["tokio", "librocksdb-sys", "quinn", "quinn-proto"] },
+    // It uses tokio's `rt` through `blockraft-files`.
+    Budget { name: "blockraft-node-core", packages_max: usize::MAX, banned: &["blockraft-node", "librocksdb-sys", "quinn", "quinn-proto", "rustls", "mio"] },
     Budget { name: "blockraft-log-file", packages_max: usize::MAX, banned: &["cc", "cid"] },
     Budget { name: "blockraft-log-redb", packages_max: usize::MAX, banned: &["cc", "cid"] },
     Budget { name: "blockraft-raft-blocks", packages_max: usize::MAX, banned: &["librocksdb-sys"] },
@@ -131,19 +143,13 @@ const NEED_CPP: [&str; 3] = ["librocksdb-sys", "bindgen", "clang-sys"];
 const BARE: &[&str] = &[
     "blockraft-types",
     "blockraft-core",
-    "blockraft-frames",
     "blockraft-protocol",
     "blockraft-log",
     "blockraft-transport",
     "blockraft-blocks",
     "blockraft-table",
     "blockraft-catalog",
-    "blockraft-exchange",
     "blockraft-driver",
-    "blockraft-member",
-    "blockraft-cold",
-    "blockraft-keeper",
-    "blockraft-health",
 ];
 
 #[cfg(test)]
@@ -173,7 +179,7 @@ mod tests {
 
     #[test]
     fn only_the_swarm_and_the_program_may_use_libp2p() {
-        let tree = "libp2p v0.57.1\nblockraft-swarm v0.2.0 (/w)\nblockraft v0.2.0 (/w)\nblockraft-server v0.2.0 (/w)";
+        let tree = "libp2p v0.57.1\nblockraft-swarm v0.2.0 (/w)\nblockraft-cli v0.2.0 (/w)\nblockraft-server v0.2.0 (/w)";
         assert_eq!(further_users_of_libp2p(tree), ["blockraft-server"]);
     }
 

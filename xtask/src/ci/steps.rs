@@ -69,8 +69,8 @@ pub(crate) const STEPS: &[Step] = &[
     Step::new("tidy", "first lines, links, manifests, banned calls", tidy),
     Step::new("deps", "dependencies between crates follow the layers", deps),
     Step::new(
-        "bare",
-        "the core and the interface crates pull in no storage, network or runtime, and RaftNode few packages",
+        "light-deps",
+        "the core and the interface crates pull in no storage, network or runtime, and the library no C++ or IPFS crate",
         bare::check,
     ),
     Step::new("features", "plain cargo, the demo and the tests share one build", features::check),
@@ -171,7 +171,7 @@ pub(crate) const STEPS: &[Step] = &[
 
 /// The steps that `--quick` runs.
 pub(crate) const QUICK: [&str; 10] =
-    ["fmt", "tidy", "deps", "bare", "features", "providers", "lock", "clippy", "sim", "test"];
+    ["fmt", "tidy", "deps", "light-deps", "features", "providers", "lock", "clippy", "sim", "test"];
 
 fn fmt(workspace: &Workspace) -> Result<()> {
     process::run(workspace.cargo().args(["fmt", "--all", "--check"]), minutes(2))
