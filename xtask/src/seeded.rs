@@ -26,7 +26,9 @@ pub(crate) fn build_with(cargo: &mut Command, workspace: &Workspace) -> Result<P
     let target = workspace.root().join("target/seeded");
     let (selection, members) = (Selection::find(workspace)?, workspace.members()?);
     sources::copy(workspace, &selection, &target.join("sources"))?;
-    let mut tested = selection.packages();
+    let directories = selection.packages();
+    let with_tests = members.iter().filter(|member| directories.contains(member.folder.as_path()));
+    let mut tested = BTreeSet::from_iter(with_tests.map(|member| member.name.as_str()));
     tested.insert("blockraft-sim");
     let [needed, tested] = [needed(&members, &tested), tested].map(|names| Vec::from_iter(names).join("|"));
     // When the lists change, so does the file, and cargo compiles the emptied crates again.

@@ -31,17 +31,14 @@ impl Planted {
 
 /// The node crates with listed mistakes: a function that chooses a mistake, and all names.
 #[cfg(seeded_bugs)]
-pub(crate) const LISTED_IN: [(fn(Option<&str>), &[&str]); 12] = [
+pub(crate) const LISTED_IN: [(fn(Option<&str>), &[&str]); 9] = [
     (blockraft_blocks::planted::choose, blockraft_blocks::planted::ALL),
     (blockraft_catalog::planted::choose, blockraft_catalog::planted::ALL),
-    (blockraft_node_core::tiering::planted::choose, blockraft_node_core::tiering::planted::ALL),
     (blockraft_core::planted::choose, blockraft_core::planted::ALL),
     (blockraft_driver::planted::choose, blockraft_driver::planted::ALL),
-    (blockraft_node_core::payloads::planted::choose, blockraft_node_core::payloads::planted::ALL),
-    (blockraft_protocol::health::planted::choose, blockraft_protocol::health::planted::ALL),
-    (blockraft_node_core::keeper::planted::choose, blockraft_node_core::keeper::planted::ALL),
-    (blockraft_node_core::member::planted::choose, blockraft_node_core::member::planted::ALL),
+    (blockraft_protocol::planted::choose, blockraft_protocol::planted::ALL),
     (blockraft_node::planted::choose, blockraft_node::planted::ALL),
+    (blockraft_node_core::planted::choose, blockraft_node_core::planted::ALL),
     (blockraft_peers::planted::choose, blockraft_peers::planted::ALL),
     (crate::planted::choose, crate::planted::ALL),
 ];

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 
+use crate::layer::Layer;
 use crate::workspace::Workspace;
 
 /// The selected tests: for each file, their names by the line of the attribute.
@@ -16,7 +17,7 @@ impl Selection {
     pub(crate) fn find(workspace: &Workspace) -> Result<Self> {
         let mut files = Vec::new();
         for path in workspace.files()? {
-            if path.starts_with("crates") && path.extension().is_some_and(|extension| extension == "rs") {
+            if crate_directory(&path).is_some() && path.extension().is_some_and(|extension| extension == "rs") {
                 let text = fs::read_to_string(workspace.root().join(&path));
                 files.push((path.clone(), text.with_context(|| format!("can't read {}", path.display()))?));
             }
@@ -49,15 +50,15 @@ impl Selection {
         self.0.values().flat_map(BTreeMap::values)
     }
 
-    /// The packages with selected tests.
-    pub(crate) fn packages(&self) -> BTreeSet<&str> {
-        self.0.keys().filter_map(|path| path.iter().nth(1)?.to_str()).collect()
+    /// The directories of the packages with selected tests.
+    pub(crate) fn packages(&self) -> BTreeSet<&Path> {
+        self.0.keys().filter_map(|path| crate_directory(path)).collect()
     }
 
     /// The integration test targets with selected tests.
     pub(crate) fn integration_targets(&self) -> BTreeSet<&str> {
-        let paths = self.0.keys().filter(|path| path.iter().nth(2).is_some_and(|folder| folder == "tests"));
-        paths.filter_map(|path| Some(path.iter().nth(3)?.to_str()?.trim_end_matches(".rs"))).collect()
+        let paths = self.0.keys().filter_map(|path| path.strip_prefix(crate_directory(path)?.join("tests")).ok());
+        paths.filter_map(|path| Some(path.iter().next()?.to_str()?.trim_end_matches(".rs"))).collect()
     }
 
     /// Turns the other tests of a file into plain functions, for which no code is generated unless they are called.
@@ -67,6 +68,15 @@ impl Selection {
         lines.map(|(number, line)| if line.trim() == "#[test]" && !is_selected(number) { "\n" } else { line }).collect()
     }
 }
+
+/// The directory of the shipped crate or of the simulator that contains the file. Other code has no mutations.
+pub(crate) fn crate_directory(file: &Path) -> Option<&Path> {
+    let layer = |directory: &Path| Layer::of(directory).filter(|layer| *layer != Layer::Unshipped);
+    file.ancestors().skip(1).find(|directory| *directory == Path::new(SIMULATOR) || layer(directory).is_some())
+}
+
+/// The directory of the simulator.
+pub(crate) const SIMULATOR: &str = "tests/sim";
 
 /// A line of code, with the attributes above.
 #[derive(Default)]
@@ -99,7 +109,18 @@ pub(crate) fn items(text: &str) -> Vec<Item<'_>> {
 
 #[cfg(test)]
 mod tests {
-    use super::Selection;
+    use super::{Path, Selection, crate_directory};
+
+    #[test]
+    fn only_shipped_crates_and_the_simulator_can_have_mutations() {
+        for directory in ["crates/blockraft-server", "crates/raft/core", "tests/sim"] {
+            let file = Path::new(directory).join("src/a/b.rs");
+            assert_eq!(crate_directory(&file), Some(Path::new(directory)));
+        }
+        for file in ["crates/README.md", "tests/src/lib.rs", "xtask/src/lib.rs"] {
+            assert_eq!(crate_directory(Path::new(file)), None);
+        }
+    }
 
     #[test]
     fn only_tests_under_the_attribute_or_in_a_module_under_it_stay_tests() {
@@ -107,12 +128,12 @@ mod tests {
         let files = [
             ("crates/a/src/lib.rs", "#[cfg(seeded_bugs)]\npub mod known;\nmod other;\n"),
             ("crates/a/src/known/tests.rs", "#[test]\nfn below() {}\n"),
-            ("crates/b/tests/wire/hostile.rs", mixed),
+            ("crates/ipfs/b/tests/wire/hostile.rs", mixed),
             ("crates/c/src/known.rs", "#[cfg(not(seeded_bugs))]\n#[test]\nfn never() {}\n"),
         ];
         let selection = Selection::of(&files.map(|(path, text)| (path.into(), text.to_owned())));
         assert!(selection.names().eq(["below", "marked"]));
-        assert_eq!(selection.packages(), ["a", "b"].into());
+        assert_eq!(selection.packages(), ["crates/a", "crates/ipfs/b"].map(Path::new).into());
         assert_eq!(selection.integration_targets(), ["wire"].into());
         assert_eq!(selection.without_others(files[2].0.as_ref(), mixed), mixed.replace("#[test]\r", ""));
     }

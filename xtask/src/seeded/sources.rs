@@ -8,7 +8,7 @@ use anyhow::{Context, Result, anyhow};
 
 use crate::mistakes::{self, Mistake};
 use crate::planting::{Change, plant};
-use crate::seeded::selection::Selection;
+use crate::seeded::selection::{SIMULATOR, Selection, crate_directory};
 use crate::workspace::Workspace;
 
 /// Brings the copies below `target` up to date.
@@ -73,8 +73,8 @@ impl<'a> Crates<'a> {
 
     fn have(&self, path: &Path) -> bool {
         // A test may include another crate's example by its relative path.
-        let is_example = path.iter().nth(2).is_some_and(|part| part == "examples");
-        folder_of(path).is_some_and(|folder| is_example || self.mistakes.contains_key(&folder))
+        let is_example = |directory: &str| path.starts_with(Path::new(directory).join("examples"));
+        folder_of(path).is_some_and(|folder| is_example(&folder) || self.mistakes.contains_key(&folder))
     }
 
     /// The bytes of a source file, with its mistakes added.
@@ -96,6 +96,7 @@ impl<'a> Crates<'a> {
             anyhow!("{}", misfits.join("\n\n"))
         })?;
         if is_root {
+            // The simulator reports how long each mutation goes undetected, so it needs the whole list.
             let others = if folder == SIMULATOR { table(self.known) } else { String::new() };
             text.push_str(&switch(made, &others));
         }
@@ -105,9 +106,7 @@ impl<'a> Crates<'a> {
 
 /// The crate of a file.
 fn folder_of(path: &Path) -> Option<String> {
-    let mut parts = path.to_str()?.split('/');
-    let (crates, name) = (parts.next()?, parts.next()?);
-    (crates == "crates" && parts.next().is_some()).then(|| format!("{crates}/{name}"))
+    crate_directory(path)?.to_str().map(str::to_owned)
 }
 
 /// The module for choosing mistakes. The declaration shares a line with its attribute, and so escapes tests that read a
@@ -140,9 +139,6 @@ fn remove_others(folder: &Path, kept: &BTreeSet<PathBuf>) -> std::io::Result<()>
 /// The variable that names a folder. When a wrong text first runs, the mistake's name is appended to the file of the
 /// package under test there.
 pub(crate) const RECORD: &str = "XTASK_MISTAKES_MADE";
-
-/// The simulator reports how long each mistake goes unnoticed, so it needs the whole list.
-const SIMULATOR: &str = "tests/sim";
 
 const SWITCH: &str = r#"
 #[doc = "Known mistakes, of which a thread makes the one that was chosen for it."] pub mod planted {

@@ -59,9 +59,9 @@ fn asks_anew() -> bool {
 #[test]
 fn a_proof_that_is_looked_at_only_once_is_noticed() {
     assert!(asks_anew());
-    blockraft_node_core::member::planted::choose(Some("ProofLookedAtOnce"));
+    blockraft_node_core::planted::choose(Some("ProofLookedAtOnce"));
     assert!(!asks_anew());
-    blockraft_node_core::member::planted::choose(None);
+    blockraft_node_core::planted::choose(None);
 }
 
 /// Whether a member with a sound log stops when the leader's log contradicts it.

@@ -118,7 +118,7 @@ fn a_header_that_isnt_one_is_refused() {
 #[cfg(seeded_bugs)]
 #[test]
 fn a_decoder_that_panics_is_noticed() {
-    use blockraft_types::frames::planted;
+    use blockraft_types::planted;
     planted::choose(Some("ErrorsPanic"));
     let noticed = std::panic::catch_unwind(a_header_that_isnt_one_is_refused);
     planted::choose(None);

@@ -47,8 +47,8 @@ fn payloads_come_before_entries_and_leave_after_them_whatever_happens() {
 #[cfg(seeded_bugs)]
 #[test]
 fn the_world_notices_every_known_mistake() {
-    // This world has no bucket.
-    for &mistake in planted::ALL.iter().filter(|mistake| **mistake != "EvictedWhileLogged") {
+    // The mutations of this module, except `EvictedWhileLogged`, which needs a bucket.
+    for mistake in ["ReceiptBeforeDurability", "ReputSeesQueuedDelete", "RemovedCountsAsHeld", "HasInsteadOfReserve", "ReclaimBeforeCompaction", "ReclaimIgnoresLeases", "SnapshotWithoutPayloads"] {
         planted::choose(Some(mistake));
         let caught = (0..24).find_map(|seed| run(seed).err());
         planted::choose(None);
