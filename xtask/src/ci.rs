@@ -112,7 +112,7 @@ mod tests {
             "large-object",
             "seeds",
             "random",
-            "seeded",
+            "mutations",
             "first-command",
             "dependents",
             "released-programs",

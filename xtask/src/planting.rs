@@ -77,7 +77,7 @@ pub(crate) fn plant<'a>(text: &str, changes: &[Change<'a>]) -> Result<String, Ve
 fn choice(before: &str, right: &str, changes: &[Change<'_>]) -> String {
     let asked = changes.iter().map(|Change { number, place, .. }| {
         // The wrong text is on a separate line, since it may end with a comment.
-        format!("if crate::planted::is_made({number}) {{\n{}\n}} else ", place.wrong)
+        format!("if crate::mutations::is_made({number}) {{\n{}\n}} else ", place.wrong)
     });
     let choice = format!("{}{{\n{right}\n}}", asked.collect::<String>());
     if is_statement(before, right) { choice } else { format!("({choice})") }

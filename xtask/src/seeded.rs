@@ -23,7 +23,7 @@ use crate::workspace::{Member, Workspace};
 /// Makes `cargo` build with mistakes that can be switched on. The programs go to the returned folder, never to the
 /// folder of programs without mistakes.
 pub(crate) fn build_with(cargo: &mut Command, workspace: &Workspace) -> Result<PathBuf> {
-    let target = workspace.root().join("target/seeded");
+    let target = workspace.root().join("target/mutations");
     let (selection, members) = (Selection::find(workspace)?, workspace.members()?);
     sources::copy(workspace, &selection, &target.join("sources"))?;
     let directories = selection.packages();
@@ -34,7 +34,7 @@ pub(crate) fn build_with(cargo: &mut Command, workspace: &Workspace) -> Result<P
     // When the lists change, so does the file, and cargo compiles the emptied crates again.
     sources::update(&target.join("empty.rs"), format!("// {needed}\n// {tested}\n").as_bytes())?;
     // Cargo tells builds apart by the script's name, not by its content: another way to build needs another name.
-    let script = target.join("rustc-with-mistakes");
+    let script = target.join("rustc-with-mutations");
     let write = || {
         fs::write(&script, IN_FRONT_OF_RUSTC.replace("NEEDED", &needed).replace("TESTED", &tested))?;
         fs::set_permissions(&script, fs::Permissions::from_mode(0o755))
@@ -82,5 +82,5 @@ for argument do
     esac
     set -- "$@" "$argument"
 done
-exec "$@" --cfg seeded_bugs --cap-lints allow
+exec "$@" --cfg mutations --cap-lints allow
 "#;

@@ -2,7 +2,7 @@
 //!
 //! They are listed in `tests/mistakes`; `sources.toml` there explains the numbers of faults and rules.
 
-use crate::planted::LISTED;
+use crate::mutations::LISTED;
 
 /// A mistake that can be planted in a test build.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

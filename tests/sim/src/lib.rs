@@ -157,12 +157,12 @@
 pub mod campaign;
 pub mod catch_up;
 pub mod run;
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 pub mod score;
 pub mod setbacks;
 
 pub mod fault;
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 pub mod known;
 pub mod law;
 pub mod limits;

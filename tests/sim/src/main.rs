@@ -12,13 +12,13 @@ use blockraft_sim::campaign::{Campaign, Failure, Sum, Times, shrink};
 use blockraft_sim::catch_up::{Backlog, CaughtUp, catch_up};
 use blockraft_sim::explore::{Census, STATES_MAX, Space, VoterSpace, explore, explore_voters};
 use blockraft_sim::fault::{Fault, Faults};
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 use blockraft_sim::known::{Judge, Known, known};
 use blockraft_sim::limits::Limits;
 use blockraft_sim::marks::Mark;
 use blockraft_sim::mistake::Planted;
 use blockraft_sim::run::run;
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 use blockraft_sim::score::{Score, Verdict};
 use blockraft_sim::trace::Lines;
 use clap::Parser;
@@ -111,12 +111,12 @@ struct Cli {
     explore: bool,
 
     /// Inject a bug into all nodes, by name; with --seeded-bugs, search only for this one
-    #[cfg(seeded_bugs)]
+    #[cfg(mutations)]
     #[arg(long)]
     bug: Option<String>,
 
     /// Show how long each injected bug takes to detect, with at most --seconds (60 unless given) per bug
-    #[cfg(seeded_bugs)]
+    #[cfg(mutations)]
     #[arg(long)]
     seeded_bugs: bool,
 }
@@ -141,7 +141,7 @@ fn main() -> ExitCode {
 impl Cli {
     fn act(self) -> Result<ExitCode> {
         let limits = self.limits()?;
-        #[cfg(seeded_bugs)]
+        #[cfg(mutations)]
         if self.seeded_bugs {
             self.planted()?;
             return Ok(self.score(limits));
@@ -301,13 +301,13 @@ impl Cli {
         self.threads.unwrap_or_else(|| thread::available_parallelism().map_or(1, usize::from))
     }
 
-    #[cfg(not(seeded_bugs))]
+    #[cfg(not(mutations))]
     #[expect(clippy::unused_self, clippy::unnecessary_wraps, reason = "the same call as in a seeded build")]
     fn planted(&self) -> Result<Planted> {
         Ok(Planted::default())
     }
 
-    #[cfg(seeded_bugs)]
+    #[cfg(mutations)]
     fn planted(&self) -> Result<Planted> {
         let Some(name) = &self.bug else { return Ok(Planted::default()) };
         let known = known();
@@ -319,7 +319,7 @@ impl Cli {
     }
 
     /// Prints a row for every known mistake.
-    #[cfg(seeded_bugs)]
+    #[cfg(mutations)]
     fn score(&self, limits: Limits) -> ExitCode {
         let within = Duration::from_secs(self.seconds.unwrap_or(60));
         let (mut took, mut missed, mut open) = (Vec::new(), Vec::new(), Vec::new());
@@ -402,7 +402,7 @@ impl Cli {
 }
 
 /// Narrows `limits` to the cheapest kind of run that can catch a bug.
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 fn runs_for(known: &Known, mut limits: Limits) -> Limits {
     match known.source.split(' ').next() {
         Some("bucket" | "takeover" | "point") => limits.bucket = true,
@@ -449,10 +449,10 @@ fn progress_bar(length: u64, unit: &str) -> ProgressBar {
 }
 
 /// With so many worlds and no breach, a mistake counts as unnoticed; with fewer worlds, the machine was too slow.
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 const SEEDS_ENOUGH: u64 = 5_000;
 
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 const NETWORK_AND_TIMING: [Fault; 10] = [
     Fault::Loss,
     Fault::Duplication,

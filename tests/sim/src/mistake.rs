@@ -1,44 +1,44 @@
 //! A mistake planted in the nodes of a world, to prove that the world would notice.
 //!
-//! Only builds with `--cfg seeded_bugs` have mistakes.
+//! Only builds with `--cfg mutations` have mistakes.
 
 /// The mistake planted in all nodes, if any.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Planted {
-    #[cfg(seeded_bugs)]
+    #[cfg(mutations)]
     bug: Option<&'static str>,
 }
 
 impl Planted {
     /// Plants the mistake `name` from the lists in `tests/mistakes`.
-    #[cfg(seeded_bugs)]
+    #[cfg(mutations)]
     #[must_use]
     pub const fn bug(name: &'static str) -> Self {
         Self { bug: Some(name) }
     }
 
     /// Plants the mistake, and no other, in the next world of this thread.
-    #[cfg(not(seeded_bugs))]
+    #[cfg(not(mutations))]
     #[expect(clippy::unused_self, reason = "the same call as in a seeded build")]
     pub(crate) const fn choose(self) {}
 
     /// Plants the mistake, and no other, in the next world of this thread.
-    #[cfg(seeded_bugs)]
+    #[cfg(mutations)]
     pub(crate) fn choose(self) {
         LISTED_IN.iter().for_each(|(choose, _)| choose(self.bug));
     }
 }
 
 /// The node crates with listed mistakes: a function that chooses a mistake, and all names.
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 pub(crate) const LISTED_IN: [(fn(Option<&str>), &[&str]); 9] = [
-    (blockraft_blocks::planted::choose, blockraft_blocks::planted::ALL),
-    (blockraft_catalog::planted::choose, blockraft_catalog::planted::ALL),
-    (blockraft_core::planted::choose, blockraft_core::planted::ALL),
-    (blockraft_driver::planted::choose, blockraft_driver::planted::ALL),
-    (blockraft_protocol::planted::choose, blockraft_protocol::planted::ALL),
-    (blockraft_node::planted::choose, blockraft_node::planted::ALL),
-    (blockraft_node_core::planted::choose, blockraft_node_core::planted::ALL),
-    (blockraft_peers::planted::choose, blockraft_peers::planted::ALL),
-    (crate::planted::choose, crate::planted::ALL),
+    (blockraft_blocks::mutations::choose, blockraft_blocks::mutations::ALL),
+    (blockraft_catalog::mutations::choose, blockraft_catalog::mutations::ALL),
+    (blockraft_core::mutations::choose, blockraft_core::mutations::ALL),
+    (blockraft_driver::mutations::choose, blockraft_driver::mutations::ALL),
+    (blockraft_protocol::mutations::choose, blockraft_protocol::mutations::ALL),
+    (blockraft_node::mutations::choose, blockraft_node::mutations::ALL),
+    (blockraft_node_core::mutations::choose, blockraft_node_core::mutations::ALL),
+    (blockraft_peers::mutations::choose, blockraft_peers::mutations::ALL),
+    (crate::mutations::choose, crate::mutations::ALL),
 ];

@@ -18,7 +18,7 @@ use crate::workspace::Workspace;
 /// Runs the tests for mistakes, and then the simulator, in a build with bugs that can be switched on.
 pub(crate) fn check(workspace: &Workspace) -> Result<()> {
     let selection = Selection::find(workspace)?;
-    let records = Scratch::claim(None, "seeded")?;
+    let records = Scratch::claim(None, "mutations")?;
     // With the whole workspace and a test target, dependencies have the features of the step `test`, and are built.
     let mut targets = vec!["--workspace"];
     targets.extend(selection.integration_targets().into_iter().flat_map(|target| ["--test", target]));
@@ -56,7 +56,7 @@ fn all_were_made(known: &[Mistake], records: &Path) -> Result<()> {
     }
     ensure!(
         left_out.is_empty(),
-        "these mistakes were never made: {}\n  Fix: choose each in a test under `#[cfg(seeded_bugs)]`, or correct \
+        "these mistakes were never made: {}\n  Fix: choose each in a test under `#[cfg(mutations)]`, or correct \
          `noticed_by`.",
         left_out.join(", ")
     );

@@ -132,7 +132,7 @@ pub(crate) const STEPS: &[Step] = &[
     .only(Tier::Full),
     Step::new("random", "both simulators violate no invariant from a random first seed", runs::random_seeds)
         .only(Tier::Full),
-    Step::new("seeded", "tests and simulated clusters detect every injected bug", seeded::check).only(Tier::Full),
+    Step::new("mutations", "tests and simulated clusters detect every injected bug", seeded::check).only(Tier::Full),
     Step::new("first-command", "the README's first command builds and works", runs::first_command).only(Tier::Full),
     Step::new(
         "dependents",

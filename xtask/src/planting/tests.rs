@@ -36,23 +36,23 @@ fn reasons(text: &str, mistakes: &[Mistake]) -> Vec<Reason> {
 #[test]
 fn an_expression_is_chosen_in_parentheses() {
     let text = planted("fn f() -> bool {\n    a() && b()\n}", &[mistake("A", "b()", "true")]);
-    assert_eq!(text, "fn f() -> bool { a() && (if crate::planted::is_made(0) { true } else { b() }) }");
+    assert_eq!(text, "fn f() -> bool { a() && (if crate::mutations::is_made(0) { true } else { b() }) }");
 }
 
 #[test]
 fn whole_statements_are_chosen_without() {
     let text = planted("fn f() {\n    a();\n    b();\n}", &[mistake("A", "a();\n    b();", "b();")]);
-    assert_eq!(text, "fn f() { if crate::planted::is_made(0) { b(); } else { a(); b(); } }");
+    assert_eq!(text, "fn f() { if crate::mutations::is_made(0) { b(); } else { a(); b(); } }");
     let text =
         planted("fn f() {\n    if a {\n        b();\n    }\n}", &[mistake("A", "if a {\n        b();\n    }", "")]);
-    assert_eq!(text, "fn f() { if crate::planted::is_made(0) { } else { if a { b(); } } }");
+    assert_eq!(text, "fn f() { if crate::mutations::is_made(0) { } else { if a { b(); } } }");
 }
 
 #[test]
 fn mistakes_at_one_text_are_asked_for_in_turn() {
     let text = planted("let x = 1 + 2;", &[mistake("A", "1", "7"), mistake("B", "2", "8"), mistake("C", "2", "9")]);
-    let two = "(if crate::planted::is_made(1) { 8 } else if crate::planted::is_made(2) { 9 } else { 2 })";
-    assert_eq!(text, format!("let x = (if crate::planted::is_made(0) {{ 7 }} else {{ 1 }}) + {two};"));
+    let two = "(if crate::mutations::is_made(1) { 8 } else if crate::mutations::is_made(2) { 9 } else { 2 })";
+    assert_eq!(text, format!("let x = (if crate::mutations::is_made(0) {{ 7 }} else {{ 1 }}) + {two};"));
 }
 
 #[test]
@@ -66,7 +66,7 @@ fn a_text_that_is_gone_or_stands_twice_is_a_misfit() {
 fn what_stands_before_tells_two_equal_texts_apart() {
     let mut second = mistake("A", "b()", "c()");
     second.places[0].after = "+ ".to_owned();
-    assert_eq!(planted("b() + b()", &[second]), "b() + (if crate::planted::is_made(0) { c() } else { b() })");
+    assert_eq!(planted("b() + b()", &[second]), "b() + (if crate::mutations::is_made(0) { c() } else { b() })");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! The tests that exist only under `#[cfg(seeded_bugs)]`. The steps `test` and `test-rest` run all others.
+//! The tests that exist only under `#[cfg(mutations)]`. The steps `test` and `test-rest` run all others.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -96,7 +96,7 @@ impl<'a> Item<'a> {
 pub(crate) fn items(text: &str) -> Vec<Item<'_>> {
     let (mut items, mut item) = (Vec::new(), Item::default());
     for (number, code) in text.lines().map(str::trim).enumerate() {
-        if code.starts_with("#[cfg(") && code.contains("seeded_bugs") && !code.contains("not(seeded_bugs") {
+        if code.starts_with("#[cfg(") && code.contains("mutations") && !code.contains("not(mutations") {
             item.is_seeded = true;
         } else if code == "#[test]" || code.starts_with("#[tokio::test") {
             item.test = Some(number);
@@ -124,12 +124,12 @@ mod tests {
 
     #[test]
     fn only_tests_under_the_attribute_or_in_a_module_under_it_stay_tests() {
-        let mixed = "#[test]\r\nfn plain() {}\n#[test]\n#[cfg(seeded_bugs)]\nfn marked() {}\n";
+        let mixed = "#[test]\r\nfn plain() {}\n#[test]\n#[cfg(mutations)]\nfn marked() {}\n";
         let files = [
-            ("crates/a/src/lib.rs", "#[cfg(seeded_bugs)]\npub mod known;\nmod other;\n"),
+            ("crates/a/src/lib.rs", "#[cfg(mutations)]\npub mod known;\nmod other;\n"),
             ("crates/a/src/known/tests.rs", "#[test]\nfn below() {}\n"),
             ("crates/ipfs/b/tests/wire/hostile.rs", mixed),
-            ("crates/c/src/known.rs", "#[cfg(not(seeded_bugs))]\n#[test]\nfn never() {}\n"),
+            ("crates/c/src/known.rs", "#[cfg(not(mutations))]\n#[test]\nfn never() {}\n"),
         ];
         let selection = Selection::of(&files.map(|(path, text)| (path.into(), text.to_owned())));
         assert!(selection.names().eq(["below", "marked"]));

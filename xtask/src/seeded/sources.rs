@@ -141,7 +141,7 @@ fn remove_others(folder: &Path, kept: &BTreeSet<PathBuf>) -> std::io::Result<()>
 pub(crate) const RECORD: &str = "XTASK_MISTAKES_MADE";
 
 const SWITCH: &str = r#"
-#[doc = "Known mistakes, of which a thread makes the one that was chosen for it."] pub mod planted {
+#[doc = "Known mistakes, of which a thread makes the one that was chosen for it."] pub mod mutations {
     extern crate std;
 
     pub const ALL: &[&str] = &[/* names */];

@@ -36,7 +36,7 @@ mod sessions;
 mod sharing;
 mod sharing_random;
 mod snapshot;
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 mod teeth;
 mod updates;
 mod versions;

@@ -27,5 +27,5 @@ mod snapshots;
 mod solo;
 mod stale_promotion;
 mod story;
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 mod teeth;

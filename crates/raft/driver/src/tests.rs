@@ -20,6 +20,6 @@ mod retention;
 mod shell;
 mod steps;
 mod stopping;
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 mod teeth;
 mod trio;

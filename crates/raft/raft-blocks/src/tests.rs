@@ -20,7 +20,7 @@ mod group;
 mod hanging_stores;
 mod holders;
 mod holds;
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 mod injected_bugs;
 mod large_blocks;
 mod lists;

@@ -348,9 +348,9 @@ async fn every_metric_has_a_help_text_and_is_in_the_manual_with_its_type() {
     assert_eq!(new, expected.into());
 }
 
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn gauges_that_outlive_their_member_are_caught() {
-    crate::planted::choose(Some("GaugesOutliveMember"));
+    crate::mutations::choose(Some("GaugesOutliveMember"));
     assert!(std::panic::catch_unwind(a_failure_is_counted_although_the_gauges_end).is_err());
 }

@@ -1,6 +1,6 @@
 //! Tests of whole members. All but those on directories run in virtual time.
 
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 mod admission_mutations;
 mod backup_checks;
 mod backups;
@@ -41,7 +41,7 @@ mod services;
 mod slow_links;
 mod stalls;
 mod strain;
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 mod strain_mutations;
 mod transfers;
 mod type_changes;

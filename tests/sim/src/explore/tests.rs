@@ -1,9 +1,9 @@
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 use super::*;
 use crate::explore::law::History;
 use blockraft_core::LogPoint;
-#[cfg(seeded_bugs)]
-use blockraft_core::planted;
+#[cfg(mutations)]
+use blockraft_core::mutations;
 use blockraft_types::{ChainDigest, LogIndex, Position, Term};
 
 #[test]
@@ -21,22 +21,22 @@ fn only_an_open_change_of_ones_own_is_given_up() {
 }
 
 /// Controls: these bounds must soon reveal all of the planted mistakes.
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn mistakes_that_small_bounds_reveal_are_found() {
     for mistake in REVEALED {
-        planted::choose(Some(mistake));
+        mutations::choose(Some(mistake));
         let found = BOUNDS_WITH_TEETH.iter().find_map(|bounds| {
             let example = explore(*bounds, 20_000, |config| config).err()?;
             Some((example.states, example.broken.law))
         });
-        planted::choose(None);
+        mutations::choose(None);
         let (states, law) = found.unwrap_or_else(|| panic!("nobody noticed {mistake}"));
         println!("{mistake:<28} {states:>6} states  {law}");
     }
 }
 
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn mutations_of_set_voters_are_found() {
     for (mutation, space, invariant) in [
@@ -46,14 +46,14 @@ fn mutations_of_set_voters_are_found() {
         ("RevertKeepsDemotion", VoterSpace::REVERTED, "every member is a voter or a learner"),
         ("OutdatedVotersAccepted", VoterSpace::THERE_AND_BACK, "stale requests are refused"),
     ] {
-        planted::choose(Some(mutation));
+        mutations::choose(Some(mutation));
         let found = explore_voters(&space, 20_000, |config| config).err();
-        planted::choose(None);
+        mutations::choose(None);
         assert_eq!(found.map(|example| example.broken.law), Some(invariant), "{mutation}");
     }
 }
 
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 const REVEALED: [&str; 8] = [
     "VoteBeforePersist",
     "VoteForgotten",
@@ -65,7 +65,7 @@ const REVEALED: [&str; 8] = [
     "RevertsInAnyTerm",
 ];
 
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 const BOUNDS_WITH_TEETH: [Bounds; 4] = [
     Bounds { timeouts: 1, disk: Disk::Late, ..Bounds::SMALL },
     Bounds { timeouts: 1, reads: 1, beats: 2, crashes: 0, ..Bounds::SMALL },

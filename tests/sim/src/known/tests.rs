@@ -59,9 +59,9 @@ fn asks_anew() -> bool {
 #[test]
 fn a_proof_that_is_looked_at_only_once_is_noticed() {
     assert!(asks_anew());
-    blockraft_node_core::planted::choose(Some("ProofLookedAtOnce"));
+    blockraft_node_core::mutations::choose(Some("ProofLookedAtOnce"));
     assert!(!asks_anew());
-    blockraft_node_core::planted::choose(None);
+    blockraft_node_core::mutations::choose(None);
 }
 
 /// Whether a member with a sound log stops when the leader's log contradicts it.
@@ -88,7 +88,7 @@ fn stops_when_contradicted() -> bool {
 #[test]
 fn a_contradiction_that_is_left_at_an_alarm_is_noticed() {
     assert!(stops_when_contradicted());
-    blockraft_driver::planted::choose(Some("MismatchIgnored"));
+    blockraft_driver::mutations::choose(Some("MismatchIgnored"));
     assert!(!stops_when_contradicted());
-    blockraft_driver::planted::choose(None);
+    blockraft_driver::mutations::choose(None);
 }

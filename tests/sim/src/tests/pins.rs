@@ -154,15 +154,15 @@ fn a_catalog_and_the_model_agree_on_shared_holds_and_conversions() {
     }
 }
 
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn each_law_of_pins_is_broken_by_its_mistake() {
     for (mistake, law) in
         [("CompleteTooEarly", Law::CompletePinHoldsAll), ("ReleaseStopsAtRoot", Law::ReleasedPinHoldsNothing)]
     {
-        blockraft_catalog::planted::choose(Some(mistake));
+        blockraft_catalog::mutations::choose(Some(mistake));
         let is_broken = (0..24).any(|seed| history(seed).is_err_and(|(broken, _)| broken == law));
-        blockraft_catalog::planted::choose(None);
+        blockraft_catalog::mutations::choose(None);
         assert!(is_broken, "{mistake} doesn't break {law:?}");
     }
 }

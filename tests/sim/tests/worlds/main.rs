@@ -157,7 +157,7 @@ fn faults_that_are_left_out_dont_strike() {
 }
 
 /// Negative controls: these checkers report a bug even before any damage.
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn a_proof_of_a_contradiction_or_an_early_receipt_is_a_breach() {
     use blockraft_sim::law::Law;
@@ -190,7 +190,7 @@ fn scenarios_violate_no_invariant_and_each_takes_the_same_way_twice() {
 }
 
 /// Negative controls for the invariants of scenarios.
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn an_ignored_fence_a_wrong_permission_to_stop_or_an_admitted_clone_is_a_violation() {
     use blockraft_sim::law::Law;
@@ -224,7 +224,7 @@ fn interrupted_uploads_violate_no_invariant_and_each_run_takes_the_same_way_twic
 }
 
 /// Negative controls for the invariants of uploads.
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn a_missing_refund_a_missing_acknowledgement_or_a_refusal_for_delayed_garbage_is_a_violation() {
     use blockraft_sim::law::Law;

@@ -4,8 +4,8 @@ use blockraft_blocks::{Block, HashCode, Lookup};
 
 use super::{Chance, block, open};
 use crate::format::segment::RECORDS_FROM;
-#[cfg(seeded_bugs)]
-use crate::planted;
+#[cfg(mutations)]
+use crate::mutations;
 use crate::{DamagedBlock, MemoryDisk, MemoryTable, Segments, Thoroughness, Write, Written};
 
 const BLOCKS: u64 = 40;
@@ -124,12 +124,12 @@ fn damage_before_the_synced_mark_is_reported_by_name_and_cuts_nothing_off() {
 }
 
 /// A control: the test above must notice a store that cuts damage off.
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn damage_that_is_cut_off_as_torn_is_noticed() {
-    planted::choose(Some("DamageCutAsTorn"));
+    mutations::choose(Some("DamageCutAsTorn"));
     let noticed = std::panic::catch_unwind(damage_before_the_synced_mark_is_reported_by_name_and_cuts_nothing_off);
-    planted::choose(None);
+    mutations::choose(None);
     assert!(noticed.is_err());
 }
 

@@ -3,8 +3,8 @@
 use blockraft_blocks::{Lookup, WriteError};
 
 use super::{block, open};
-#[cfg(seeded_bugs)]
-use crate::planted;
+#[cfg(mutations)]
+use crate::mutations;
 use crate::{MemoryDisk, MemoryTable, Thoroughness, Write, Written};
 
 #[test]
@@ -86,11 +86,11 @@ fn what_a_failed_sync_lost_is_written_again_by_the_next_life() {
 }
 
 /// A control: the test above must notice a store that goes on after a failed sync.
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn a_failed_sync_that_is_tried_again_is_noticed() {
-    planted::choose(Some("FailedSyncTriedAgain"));
+    mutations::choose(Some("FailedSyncTriedAgain"));
     let noticed = std::panic::catch_unwind(after_any_failed_step_no_write_succeeds_until_the_store_is_opened_anew);
-    planted::choose(None);
+    mutations::choose(None);
     assert!(noticed.is_err());
 }

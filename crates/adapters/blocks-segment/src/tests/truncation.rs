@@ -58,12 +58,12 @@ fn blocks_beyond_the_end_of_a_file_stay_missing_until_they_are_put_again() {
     }
 }
 
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn a_truncated_segment_that_takes_further_records_is_noticed() {
-    crate::planted::choose(Some("TruncatedSegmentResumed"));
+    crate::mutations::choose(Some("TruncatedSegmentResumed"));
     let noticed = std::panic::catch_unwind(blocks_beyond_the_end_of_a_file_stay_missing_until_they_are_put_again);
-    crate::planted::choose(None);
+    crate::mutations::choose(None);
     assert!(noticed.is_err());
 }
 

@@ -286,7 +286,7 @@ fn put(path: &Path, files: &Files) {
 }
 
 #[cfg(unix)]
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn each_mutation_of_a_log_directory_is_caught() {
     for (mutation, test) in [
@@ -296,9 +296,9 @@ fn each_mutation_of_a_log_directory_is_caught() {
             a_missing_empty_or_garbled_version_record_is_damage_for_every_engine_and_is_not_migrated,
         ),
     ] {
-        blockraft_log::planted::choose(Some(mutation));
+        blockraft_log::mutations::choose(Some(mutation));
         let caught = std::panic::catch_unwind(test);
-        blockraft_log::planted::choose(None);
+        blockraft_log::mutations::choose(None);
         assert!(caught.is_err(), "nothing catches {mutation}");
     }
 }

@@ -11,8 +11,8 @@ use super::scribe::{self, BIRTH, GROUP, SMALL, Scribe};
 use crate::audit::audit;
 use crate::config::OPEN_FILES_MAX;
 use crate::open::OpenError;
-#[cfg(seeded_bugs)]
-use crate::planted;
+#[cfg(mutations)]
+use crate::mutations;
 use crate::record::{decode_entry, encode_entry};
 use crate::store::RocksLog;
 use crate::{engine, key, watermark};
@@ -60,12 +60,12 @@ fn a_flipped_bit_anywhere_is_noticed_or_harmless() {
 }
 
 /// A control: the test above must notice a log that takes damage for its end.
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn a_log_that_damage_ends_is_noticed() {
-    planted::choose(Some("ReplayTrusted"));
+    mutations::choose(Some("ReplayTrusted"));
     let noticed = std::panic::catch_unwind(a_flipped_bit_anywhere_is_noticed_or_harmless);
-    planted::choose(None);
+    mutations::choose(None);
     assert!(noticed.is_err());
 }
 

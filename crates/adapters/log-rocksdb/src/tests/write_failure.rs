@@ -6,8 +6,8 @@ use blockraft_log::{CompactError, CreateGroupError, LoadError, LogStore, Persist
 use blockraft_types::{GroupId, LogIndex};
 
 use super::scribe::{self, BIRTH, GROUP, Scribe};
-#[cfg(seeded_bugs)]
-use crate::planted;
+#[cfg(mutations)]
+use crate::mutations;
 use crate::store::RocksLog;
 
 #[test]
@@ -46,11 +46,11 @@ fn a_failed_write_is_final_and_loses_nothing_acknowledged() {
 }
 
 /// A control: the test above must notice a store that goes on after a failure.
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn a_failed_write_that_is_tried_again_is_noticed() {
-    planted::choose(Some("FailedWriteTriedAgain"));
+    mutations::choose(Some("FailedWriteTriedAgain"));
     let noticed = std::panic::catch_unwind(a_failed_write_is_final_and_loses_nothing_acknowledged);
-    planted::choose(None);
+    mutations::choose(None);
     assert!(noticed.is_err());
 }

@@ -445,10 +445,10 @@ async fn a_removed_node_hears_of_its_removal_whatever_its_versions_and_key() {
     assert_eq!(said(&rehearsal, &cluster, &hello(14..=14)).await, Some(Refusal::NoCommonVersion));
 }
 
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn a_removal_that_a_version_hides_is_caught() {
-    crate::planted::choose(Some("VersionHidesRemoval"));
+    crate::mutations::choose(Some("VersionHidesRemoval"));
     assert!(std::panic::catch_unwind(a_removed_node_hears_of_its_removal_whatever_its_versions_and_key).is_err());
 }
 
@@ -501,10 +501,10 @@ async fn a_node_with_a_revoked_key_fences_nobody() {
     assert_eq!(soon("a refusal", refusals.recv()).await, Some((NodeId(1), IdentityRefusal::Removed)));
 }
 
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn a_revoked_key_that_fences_is_caught() {
-    crate::planted::choose(Some("RevokedKeyFences"));
+    crate::mutations::choose(Some("RevokedKeyFences"));
     assert!(std::panic::catch_unwind(a_node_with_a_revoked_key_fences_nobody).is_err());
 }
 

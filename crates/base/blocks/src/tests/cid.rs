@@ -1,8 +1,8 @@
 use proptest::prelude::*;
 
 use crate::cid::{CID_BYTES_MAX, CidVersion, INLINE_BYTES_MAX, ParseCidError};
-#[cfg(seeded_bugs)]
-use crate::planted;
+#[cfg(mutations)]
+use crate::mutations;
 use crate::{Block, BlockLimits, Cid, CidTarget, Codec, HashCode, Multihash};
 
 fn parse(text: &str) -> Result<Cid, ParseCidError> {
@@ -163,11 +163,11 @@ fn near_cids() -> impl Strategy<Value = Vec<u8>> {
 }
 
 /// A control: the test above must notice a CIDv0 that leads elsewhere than its CIDv1.
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn cids_that_lead_elsewhere_by_their_version_are_noticed() {
-    planted::choose(Some("V0LeadsElsewhere"));
+    mutations::choose(Some("V0LeadsElsewhere"));
     let noticed = std::panic::catch_unwind(the_empty_unixfs_directory_has_one_name_in_both_versions);
-    planted::choose(None);
+    mutations::choose(None);
     assert!(noticed.is_err());
 }

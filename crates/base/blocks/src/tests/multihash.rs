@@ -143,12 +143,12 @@ fn a_block_of_wrong_bytes_cannot_be_made() {
 }
 
 /// A control: the test above must notice blocks with unchecked hashes.
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn a_block_of_wrong_bytes_is_noticed() {
-    crate::planted::choose(Some("HashUnchecked"));
+    crate::mutations::choose(Some("HashUnchecked"));
     let noticed = std::panic::catch_unwind(a_block_of_wrong_bytes_cannot_be_made);
-    crate::planted::choose(None);
+    crate::mutations::choose(None);
     assert!(noticed.is_err());
 }
 

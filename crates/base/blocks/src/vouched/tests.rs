@@ -28,12 +28,12 @@ fn bytes_that_changed_on_their_way_are_refused() {
 }
 
 /// A control: the test above must notice an ignored checksum.
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn bytes_that_changed_are_noticed() {
-    crate::planted::choose(Some("ChecksumUnchecked"));
+    crate::mutations::choose(Some("ChecksumUnchecked"));
     let noticed = std::panic::catch_unwind(bytes_that_changed_on_their_way_are_refused);
-    crate::planted::choose(None);
+    crate::mutations::choose(None);
     assert!(noticed.is_err());
 }
 

@@ -11,11 +11,11 @@ use super::collection;
 use super::dag::{agrees_with_the_model, limits};
 use super::history::{apply_all, choices, history, image, open};
 use super::snapshot::install_from;
-use crate::planted;
+use crate::mutations;
 
 /// The number of histories that reveal a mistake. Every call uses the same histories.
 fn found(mistake: Option<&str>) -> usize {
-    planted::choose(mistake);
+    mutations::choose(mistake);
     let (mut chance, mut found) = (TestRunner::deterministic(), 0);
     for _ in 0..HISTORIES {
         let (choices, limits) = (choices(), limits()).new_tree(&mut chance).unwrap().current();
@@ -23,7 +23,7 @@ fn found(mistake: Option<&str>) -> usize {
         let is_wrong = !agrees_with_the_model(&entries, limits) || !entries.is_empty() && !is_taken_over(&entries);
         found += usize::from(is_wrong);
     }
-    planted::choose(None);
+    mutations::choose(None);
     found
 }
 
@@ -52,9 +52,9 @@ fn a_collection_that_takes_what_an_import_needs_is_noticed() {
         ("UnpinnedWhileImporting", collection::an_import_keeps_a_block_whose_last_pin_is_taken_away),
     ];
     for (mistake, test) in noticed {
-        planted::choose(Some(mistake));
+        mutations::choose(Some(mistake));
         let ran = catch_unwind(test);
-        planted::choose(None);
+        mutations::choose(None);
         assert!(ran.is_err(), "nothing notices {mistake}");
     }
 }

@@ -59,12 +59,12 @@ mod tests {
         assert_eq!(count(), Some(PINS));
     }
 
-    #[cfg(seeded_bugs)]
+    #[cfg(mutations)]
     #[test]
     fn an_index_without_the_older_pins_is_noticed() {
-        blockraft_catalog::planted::choose(Some("OlderPinsNotIndexed"));
+        blockraft_catalog::mutations::choose(Some("OlderPinsNotIndexed"));
         let noticed = std::panic::catch_unwind(the_pins_from_before_an_upgrade_are_indexed);
-        blockraft_catalog::planted::choose(None);
+        blockraft_catalog::mutations::choose(None);
         assert!(noticed.is_err());
     }
 

@@ -222,11 +222,11 @@ fn a_pause_stops_clock_reports_and_expiry_until_it_is_resumed() {
     }
 }
 
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn an_ignored_pause_is_noticed() {
-    crate::planted::choose(Some("PausedPinsExpire"));
+    crate::mutations::choose(Some("PausedPinsExpire"));
     let noticed = std::panic::catch_unwind(a_pause_stops_clock_reports_and_expiry_until_it_is_resumed);
-    crate::planted::choose(None);
+    crate::mutations::choose(None);
     assert!(noticed.is_err());
 }

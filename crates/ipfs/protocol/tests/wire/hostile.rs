@@ -115,13 +115,13 @@ fn a_header_that_isnt_one_is_refused() {
 }
 
 /// A control: the test above must notice a decoder that panics.
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn a_decoder_that_panics_is_noticed() {
-    use blockraft_types::planted;
-    planted::choose(Some("ErrorsPanic"));
+    use blockraft_types::mutations;
+    mutations::choose(Some("ErrorsPanic"));
     let noticed = std::panic::catch_unwind(a_header_that_isnt_one_is_refused);
-    planted::choose(None);
+    mutations::choose(None);
     assert!(noticed.is_err());
 }
 

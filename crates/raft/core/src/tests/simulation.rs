@@ -500,7 +500,7 @@ fn draw_weather(chance: &mut Chance) -> Weather {
     weather
 }
 
-#[cfg(not(seeded_bugs))]
+#[cfg(not(mutations))]
 #[test]
 fn the_same_seed_tells_the_same_story() {
     let story = |seed| {
@@ -516,7 +516,7 @@ fn the_same_seed_tells_the_same_story() {
     }
 }
 
-#[cfg(not(seeded_bugs))]
+#[cfg(not(mutations))]
 #[test]
 fn a_cluster_under_random_faults_keeps_every_invariant_and_recovers() {
     let (mut committed, mut installed, mut unneeded, mut demotions) = (0, 0, 0, 0);

@@ -16,13 +16,13 @@ use super::paper;
 use super::simulation::run;
 use super::snapshots;
 use super::stale_promotion::a_promotion_outlives_its_leader;
-use crate::{planted, successor};
+use crate::{mutations, successor};
 
 const TICKS: u64 = 1200;
 
 /// The violation that a seed reveals, if any.
 fn verdict(seed: u64, mistake: Option<&str>) -> Option<String> {
-    planted::choose(mistake);
+    mutations::choose(mistake);
     let ran = catch_unwind(AssertUnwindSafe(|| {
         run(seed, TICKS);
         the_leader_of_a_removal_dies(seed);
@@ -45,7 +45,7 @@ fn verdict(seed: u64, mistake: Option<&str>) -> Option<String> {
         successor::tests::a_live_voter_that_is_behind_is_preferred_to_a_silent_fenced_or_outgoing_one();
         snapshots::a_snapshot_replaces_a_longer_log_that_contradicts_it();
     }));
-    planted::choose(None);
+    mutations::choose(None);
     let panic = ran.err()?;
     let text = panic.downcast_ref::<String>().cloned();
     text.or_else(|| panic.downcast_ref::<&str>().map(ToString::to_string)).or(Some("a panic without words".into()))
@@ -58,7 +58,7 @@ fn every_seeded_mistake_is_noticed_and_its_absence_is_silent() {
     let chosen = std::env::var("BLOCKRAFT_MISTAKE").ok();
     let mut survivors = Vec::new();
     let mut furthest = 0;
-    for &name in planted::ALL {
+    for &name in mutations::ALL {
         if chosen.as_ref().is_some_and(|chosen| chosen != name) {
             continue;
         }

@@ -239,12 +239,12 @@ fn of_three_one_that_lost_its_tail_is_mended_by_the_others_and_not_forced() {
 }
 
 /// A control: the test above must notice a recovery that gives up entries of node 3.
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn a_recovery_that_gives_up_what_others_hold_is_noticed() {
-    crate::planted::choose(Some("RecoversTheBereft"));
+    crate::mutations::choose(Some("RecoversTheBereft"));
     let noticed = std::panic::catch_unwind(of_three_one_that_lost_its_tail_is_mended_by_the_others_and_not_forced);
-    crate::planted::choose(None);
+    crate::mutations::choose(None);
     assert!(noticed.is_err());
 }
 

@@ -32,12 +32,12 @@ async fn of_an_append_that_no_frame_may_hold_the_first_entries_are_sent() {
 }
 
 /// A control: the test above must notice an outbox that drops the append whole.
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn an_append_that_never_leaves_is_noticed() {
-    crate::planted::choose(Some("LargeAppendsNeverLeave"));
+    crate::mutations::choose(Some("LargeAppendsNeverLeave"));
     let noticed = std::panic::catch_unwind(of_an_append_that_no_frame_may_hold_the_first_entries_are_sent);
-    crate::planted::choose(None);
+    crate::mutations::choose(None);
     assert!(noticed.is_err());
 }
 

@@ -3,7 +3,7 @@
 use std::panic::catch_unwind;
 
 use super::{defaults, steps};
-use crate::planted;
+use crate::mutations;
 
 const NOTICED: [(&str, fn()); 12] = [
     ("ReplacedProposalsHoldBlocks", steps::a_proposal_that_is_replaced_within_one_turn_ends_its_lease),
@@ -26,9 +26,9 @@ const NOTICED: [(&str, fn()); 12] = [
 #[test]
 fn every_duty_that_is_neglected_by_mistake_is_missed() {
     for (mistake, test) in NOTICED {
-        planted::choose(Some(mistake));
+        mutations::choose(Some(mistake));
         let ran = catch_unwind(test);
-        planted::choose(None);
+        mutations::choose(None);
         assert!(ran.is_err(), "nothing notices {mistake}");
     }
 }

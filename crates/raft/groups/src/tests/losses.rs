@@ -198,10 +198,10 @@ async fn a_removed_member_is_told_so_although_the_host_would_refuse_it_anyway() 
     }
 }
 
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn a_removal_that_a_copy_reports_is_caught() {
-    crate::planted::choose(Some("CopyOfHostReportsRemoval"));
+    crate::mutations::choose(Some("CopyOfHostReportsRemoval"));
     let test = a_copy_of_a_host_at_another_address_neither_takes_part_nor_reports_a_removal;
     assert!(std::panic::catch_unwind(test).is_err());
 }

@@ -49,10 +49,10 @@ fn a_member_catches_up_promptly_when_its_source_has_a_new_snapshot() {
     assert_eq!(run(319_984_222, None).map(drop), Ok(()));
 }
 
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn a_removal_that_a_host_hides_is_caught() {
-    crate::planted::choose(Some("HostRefusalHidesRemoval"));
+    crate::mutations::choose(Some("HostRefusalHidesRemoval"));
     assert!((0..20).any(|seed| run(seed, None).is_err_and(|failure| failure.contains("isn't fenced"))));
 }
 

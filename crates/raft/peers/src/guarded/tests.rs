@@ -279,7 +279,7 @@ async fn a_refusal_is_the_connect_failure_until_the_peer_greets() {
     }
 }
 
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn each_mutation_that_lets_a_clone_stop_its_original_is_caught() {
     for (mutation, test) in [
@@ -290,7 +290,7 @@ fn each_mutation_that_lets_a_clone_stop_its_original_is_caught() {
         ("TakeoverDuringGreetingMissed", a_clone_that_displaces_the_original_during_its_greeting_is_refused),
         ("RefusalMisdelivered", a_refusal_is_not_sent_to_the_process_that_has_connected_since),
     ] {
-        crate::planted::choose(Some(mutation));
+        crate::mutations::choose(Some(mutation));
         assert!(std::panic::catch_unwind(test).is_err(), "nothing catches {mutation}");
     }
 }

@@ -128,7 +128,7 @@ async fn a_volatile_or_incomplete_store_gets_no_backup_without_blocks() {
     assert_eq!(fs::read_dir(&directory).unwrap().count(), 0);
 }
 
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn each_mutation_of_a_backup_without_blocks_is_caught() {
     for (mutation, test) in [
@@ -139,11 +139,11 @@ fn each_mutation_of_a_backup_without_blocks_is_caught() {
             a_backup_without_blocks_restores_over_a_copy_of_the_store_and_reports_what_that_lacks,
         ),
     ] {
-        crate::planted::choose(Some(mutation));
-        blockraft_raft::planted::choose(Some(mutation));
+        crate::mutations::choose(Some(mutation));
+        blockraft_raft::mutations::choose(Some(mutation));
         let caught = std::panic::catch_unwind(test);
-        crate::planted::choose(None);
-        blockraft_raft::planted::choose(None);
+        crate::mutations::choose(None);
+        blockraft_raft::mutations::choose(None);
         assert!(caught.is_err(), "nothing catches {mutation}");
     }
 }

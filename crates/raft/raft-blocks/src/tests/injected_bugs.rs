@@ -2,7 +2,7 @@
 
 use std::panic::catch_unwind;
 
-use crate::planted;
+use crate::mutations;
 use crate::tests::{
     adoptions, calls, catch_ups, cids, costs, decoding, faults, flushes, full_stores, hanging_stores, holders, lists,
     multihashes, own_state, ownership, read_errors, removals, repairs, restarts, returning_volumes, used_stores,
@@ -204,6 +204,6 @@ fn assert_caught_within_200_seeds(bugs: &[&str], run: fn(u64)) {
 }
 
 fn choose(bug: Option<&str>) {
-    planted::choose(bug);
-    blockraft_raft::planted::choose(bug);
+    mutations::choose(bug);
+    blockraft_raft::mutations::choose(bug);
 }

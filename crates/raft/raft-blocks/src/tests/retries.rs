@@ -52,7 +52,7 @@ async fn an_error_waits_for_the_other_entries_and_tells_of_their_effect() {
     }
 }
 
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn each_injected_bug_of_retries_is_caught() {
     let bugs: [(&str, fn()); 3] = [
@@ -61,7 +61,7 @@ fn each_injected_bug_of_retries_is_caught() {
         ("PartialEffectDenied", an_error_waits_for_the_other_entries_and_tells_of_their_effect),
     ];
     for (bug, test) in bugs {
-        crate::planted::choose(Some(bug));
+        crate::mutations::choose(Some(bug));
         assert!(std::panic::catch_unwind(test).is_err(), "nothing catches {bug}");
     }
 }

@@ -65,11 +65,11 @@ async fn a_pending_adoption_releases_the_store_and_fails_with_stopped() {
     }
 }
 
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn a_mutation_that_keeps_the_store_open_is_caught() {
-    crate::planted::choose(Some("PendingReadKeepsStore"));
+    crate::mutations::choose(Some("PendingReadKeepsStore"));
     let caught = std::panic::catch_unwind(pending_reads_and_snapshots_release_the_store_and_fail_with_stopped);
-    crate::planted::choose(None);
+    crate::mutations::choose(None);
     assert!(caught.is_err());
 }

@@ -217,11 +217,11 @@ async fn a_single_node_bootstraps_beside_unlabelled_blocks_only_on_request() {
 }
 
 /// A member on disk asks its store on another thread, which must have the mutation.
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn an_implicit_bootstrap_beside_blocks_is_caught() {
     let mut builder = tokio::runtime::Builder::new_current_thread();
-    builder.enable_all().on_thread_start(|| crate::planted::choose(Some("ImplicitBootstrapBesideBlocks")));
+    builder.enable_all().on_thread_start(|| crate::mutations::choose(Some("ImplicitBootstrapBesideBlocks")));
     let runtime = builder.build().unwrap();
     let run = std::panic::AssertUnwindSafe(|| runtime.block_on(bootstrap_beside_unlabelled_blocks()));
     assert!(std::panic::catch_unwind(run).is_err());
@@ -235,9 +235,9 @@ async fn bootstrap_beside_unlabelled_blocks() {
     group.shut_down(1).await;
 }
 
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn trust_in_a_late_store_is_caught() {
-    crate::planted::choose(Some("LateStoreIsGarbage"));
+    crate::mutations::choose(Some("LateStoreIsGarbage"));
     assert!(std::panic::catch_unwind(a_store_that_is_mounted_after_the_first_start_keeps_its_files).is_err());
 }

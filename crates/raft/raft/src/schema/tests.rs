@@ -276,7 +276,7 @@ fn a_description_that_is_too_deep_is_refused() {
     assert!(decode::<StoredType>(&encode(&("name", nodes)).unwrap()).is_err());
 }
 
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn each_injected_bug_of_the_comparison_is_caught() {
     let bugs: [(&str, fn()); 5] = [
@@ -287,7 +287,7 @@ fn each_injected_bug_of_the_comparison_is_caught() {
         ("DecodedVariantUnchecked", a_value_that_would_decode_as_another_variant_is_refused),
     ];
     for (bug, test) in bugs {
-        crate::planted::choose(Some(bug));
+        crate::mutations::choose(Some(bug));
         assert!(std::panic::catch_unwind(test).is_err(), "nothing catches {bug}");
     }
 }

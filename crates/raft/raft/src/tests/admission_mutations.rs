@@ -37,7 +37,7 @@ const CAUGHT_BY: &[(&str, fn())] = &[
 #[test]
 fn each_mutation_of_the_admission_rule_is_caught() {
     for &(mutation, test) in CAUGHT_BY {
-        crate::planted::choose(Some(mutation));
+        crate::mutations::choose(Some(mutation));
         assert!(catch_unwind(test).is_err(), "nothing catches {mutation}");
     }
 }

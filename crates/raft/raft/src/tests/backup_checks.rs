@@ -159,7 +159,7 @@ fn a_backup_without_blocks_differs_from_a_full_one_only_in_its_format_number() {
     assert_eq!(without_blocks.strip_prefix(b"blkraft\x04").unwrap(), full.strip_prefix(b"blkraft\x03").unwrap());
 }
 
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn each_mutation_of_a_backup_check_is_caught() {
     for (mutation, test) in [
@@ -168,9 +168,9 @@ fn each_mutation_of_a_backup_check_is_caught() {
         ("BackupWrittenIntoData", no_backup_is_written_into_the_data_of_any_member),
         ("SparseReserveKept", a_reserve_that_takes_no_space_is_refilled),
     ] {
-        crate::planted::choose(Some(mutation));
+        crate::mutations::choose(Some(mutation));
         let caught = std::panic::catch_unwind(test);
-        crate::planted::choose(None);
+        crate::mutations::choose(None);
         assert!(caught.is_err(), "nothing catches {mutation}");
     }
 }

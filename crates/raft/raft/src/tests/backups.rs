@@ -149,7 +149,7 @@ async fn an_abandoned_restore_leaves_no_group_version() {
     }
 }
 
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn each_injected_bug_of_a_restore_is_noticed() {
     for (bug, test) in [
@@ -158,9 +158,9 @@ fn each_injected_bug_of_a_restore_is_noticed() {
         ("RestoreForgetsVersion", an_older_program_can_neither_begin_nor_finish_a_restore),
         ("AbandonedRestoreKeepsVersion", an_abandoned_restore_leaves_no_group_version),
     ] {
-        crate::planted::choose(Some(bug));
+        crate::mutations::choose(Some(bug));
         let noticed = std::panic::catch_unwind(test);
-        crate::planted::choose(None);
+        crate::mutations::choose(None);
         assert!(noticed.is_err(), "{bug}");
     }
 }

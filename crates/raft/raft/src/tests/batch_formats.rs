@@ -51,7 +51,7 @@ async fn a_new_group_enters_protocol_2_before_its_first_command() {
     assert_eq!(*events.0.lock(), [(1, 2)]);
 }
 
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn each_injected_bug_of_batch_formats_is_caught() {
     let bugs: [(&str, fn()); 2] = [
@@ -59,7 +59,7 @@ fn each_injected_bug_of_batch_formats_is_caught() {
         ("BatchFormat2NeverWritten", a_new_group_enters_protocol_2_before_its_first_command),
     ];
     for (bug, test) in bugs {
-        crate::planted::choose(Some(bug));
+        crate::mutations::choose(Some(bug));
         assert!(std::panic::catch_unwind(test).is_err(), "nothing catches {bug}");
     }
 }

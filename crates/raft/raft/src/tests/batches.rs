@@ -121,7 +121,7 @@ fn requests_have_the_same_outcome_in_any_batches_as_one_by_one() {
     assert_eq!(Vec::from_iter(refusals), ["Conflict", "Expired", "InvalidId", "InvalidMark"]);
 }
 
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn each_injected_bug_of_batches_is_caught() {
     let bugs: [(&str, fn()); 11] = [
@@ -138,7 +138,7 @@ fn each_injected_bug_of_batches_is_caught() {
         ("EvictionWithinBatchIgnored", requests_have_the_same_outcome_in_any_batches_as_one_by_one),
     ];
     for (bug, test) in bugs {
-        crate::planted::choose(Some(bug));
+        crate::mutations::choose(Some(bug));
         assert!(std::panic::catch_unwind(test).is_err(), "nothing catches {bug}");
     }
 }

@@ -80,7 +80,7 @@ async fn a_failed_restore_is_followed_by_no_empty_group() {
     assert_error(&three.stopped(2).await, ErrorKind::Invalid, "restore has failed");
 }
 
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn each_injected_bug_of_a_bootstrap_is_noticed() {
     for (bug, test) in [
@@ -88,9 +88,9 @@ fn each_injected_bug_of_a_bootstrap_is_noticed() {
         ("VetoHiddenFromPeers", a_member_that_forbids_a_bootstrap_is_no_founder_even_while_it_keeps_waiting),
         ("FailedRestoreForgotten", a_failed_restore_is_followed_by_no_empty_group),
     ] {
-        crate::planted::choose(Some(bug));
+        crate::mutations::choose(Some(bug));
         let noticed = std::panic::catch_unwind(test);
-        crate::planted::choose(None);
+        crate::mutations::choose(None);
         assert!(noticed.is_err(), "{bug}");
     }
 }

@@ -36,12 +36,12 @@ async fn a_fingerprint_covers_the_state_and_the_request_ids() {
     }
 }
 
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn a_fingerprint_that_contains_the_replies_is_noticed() {
-    crate::planted::choose(Some("RepliesCompared"));
+    crate::mutations::choose(Some("RepliesCompared"));
     let noticed = std::panic::catch_unwind(the_order_of_hash_sets_in_states_and_replies_is_no_difference);
-    crate::planted::choose(None);
+    crate::mutations::choose(None);
     assert!(noticed.is_err());
 }
 

@@ -204,7 +204,7 @@ async fn a_member_starts_again_after_a_bit_has_flipped_in_its_log_file() {
     }
 }
 
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn each_mutation_of_a_rule_for_damaged_logs_is_caught() {
     let tests: [(&str, fn()); 4] = [
@@ -214,14 +214,14 @@ fn each_mutation_of_a_rule_for_damaged_logs_is_caught() {
         ("DamagedMemberPreferred", a_preferred_leader_returns_only_when_its_log_is_intact),
     ];
     for (mutation, test) in tests {
-        blockraft_driver::planted::choose(Some(mutation));
+        blockraft_driver::mutations::choose(Some(mutation));
         assert!(std::panic::catch_unwind(test).is_err(), "nothing catches {mutation}");
     }
 }
 
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn a_snapshot_that_ignores_damage_is_caught() {
-    crate::planted::choose(Some("LargeSnapshotKeepsDamage"));
+    crate::mutations::choose(Some("LargeSnapshotKeepsDamage"));
     assert!(std::panic::catch_unwind(a_member_with_a_large_snapshot_drops_the_entry_without_further_writes).is_err());
 }

@@ -79,7 +79,7 @@ fn the_reason_of_a_stop_has_the_kind_of_its_cause() {
     }
 }
 
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn each_mutation_of_a_kind_or_of_a_reported_removal_is_caught() {
     let caught_by: [(&str, fn()); 3] = [
@@ -91,7 +91,7 @@ fn each_mutation_of_a_kind_or_of_a_reported_removal_is_caught() {
         ),
     ];
     for (mutation, test) in caught_by {
-        crate::planted::choose(Some(mutation));
+        crate::mutations::choose(Some(mutation));
         assert!(std::panic::catch_unwind(test).is_err(), "nothing catches {mutation}");
     }
 }

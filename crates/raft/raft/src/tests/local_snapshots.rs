@@ -70,7 +70,7 @@ fn deduplicated_adds_its_ids_to_the_local_snapshot() {
     assert_eq!(restarted.apply(Request::new("id", 0)), Ok(1));
 }
 
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn each_injected_bug_of_local_snapshots_is_caught() {
     let bugs: [(&str, fn()); 6] = [
@@ -82,7 +82,7 @@ fn each_injected_bug_of_local_snapshots_is_caught() {
         ("LocalSnapshotWithoutIds", deduplicated_adds_its_ids_to_the_local_snapshot),
     ];
     for (bug, test) in bugs {
-        crate::planted::choose(Some(bug));
+        crate::mutations::choose(Some(bug));
         assert!(std::panic::catch_unwind(test).is_err(), "nothing catches {bug}");
     }
 }

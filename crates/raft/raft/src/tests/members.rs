@@ -182,7 +182,7 @@ async fn a_call_that_reaches_nobody_names_the_cause() {
     assert_eq!(group[1].members().await.unwrap().addresses[&NodeId(3)], "new:3", "it may start there later");
 }
 
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn each_mutation_of_the_check_of_addresses_is_caught() {
     for (mutation, test) in [
@@ -191,7 +191,7 @@ fn each_mutation_of_the_check_of_addresses_is_caught() {
         ("AddressOfOtherMemberRecorded", a_new_member_is_not_added_with_the_address_of_another),
         ("ConnectFailureHidden", a_call_that_reaches_nobody_names_the_cause),
     ] {
-        crate::planted::choose(Some(mutation));
+        crate::mutations::choose(Some(mutation));
         assert!(std::panic::catch_unwind(test).is_err(), "nothing catches {mutation}");
     }
 }

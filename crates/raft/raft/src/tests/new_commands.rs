@@ -188,7 +188,7 @@ async fn a_request_with_a_new_variant_is_refused() {
     first.append_entry(Request::new("a", paint(NewColour::Red))).await.unwrap().unwrap();
 }
 
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn each_mutation_of_the_command_check_is_caught() {
     let remembered = an_older_member_that_is_down_is_remembered_over_restarts_until_it_is_removed;
@@ -199,7 +199,7 @@ fn each_mutation_of_the_command_check_is_caught() {
         ("NewcomerIgnoresOlderMembers", remembered),
         ("MemberTypesNotStored", a_member_that_is_down_with_the_same_program_blocks_nothing),
     ] {
-        crate::planted::choose(Some(mutation));
+        crate::mutations::choose(Some(mutation));
         assert!(std::panic::catch_unwind(test).is_err(), "nothing catches {mutation}");
     }
 }

@@ -210,7 +210,7 @@ async fn an_explicit_transfer_to_the_leader_holds_too() {
     }
 }
 
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn each_mutation_of_a_priority_rule_is_caught() {
     let tests: [(&str, fn()); 3] = [
@@ -219,7 +219,7 @@ fn each_mutation_of_a_priority_rule_is_caught() {
         ("ProbationDelaysUrgentHandover", a_stopping_leader_prefers_a_member_whose_last_tenure_was_short),
     ];
     for (mutation, test) in tests {
-        blockraft_driver::planted::choose(Some(mutation));
+        blockraft_driver::mutations::choose(Some(mutation));
         assert!(std::panic::catch_unwind(test).is_err(), "nothing catches {mutation}");
     }
 }

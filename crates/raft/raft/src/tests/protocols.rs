@@ -202,7 +202,7 @@ fn mutated_announcements_round_trip() {
     });
 }
 
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn each_mutation_of_the_versions_is_caught() {
     let downgraded = a_member_that_is_downgraded_before_it_has_stored_the_protocol_gets_no_snapshot_and_stops;
@@ -215,7 +215,7 @@ fn each_mutation_of_the_versions_is_caught() {
         ("DowngradedMemberGetsSnapshot", downgraded),
         ("DowngradedMemberRuns", downgraded),
     ] {
-        crate::planted::choose(Some(mutation));
+        crate::mutations::choose(Some(mutation));
         assert!(std::panic::catch_unwind(test).is_err(), "nothing catches {mutation}");
     }
 }

@@ -50,7 +50,7 @@ async fn the_retention_time_is_a_minute_or_six_request_timeouts() {
     }
 }
 
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn each_injected_bug_of_the_retention_is_caught() {
     use crate::requests::history::tests as history;
@@ -73,7 +73,7 @@ fn each_injected_bug_of_the_retention_is_caught() {
         ),
     ];
     for (bug, test) in bugs {
-        crate::planted::choose(Some(bug));
+        crate::mutations::choose(Some(bug));
         assert!(std::panic::catch_unwind(test).is_err(), "nothing catches {bug}");
     }
 }

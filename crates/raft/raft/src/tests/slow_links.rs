@@ -115,10 +115,10 @@ async fn distant_members_serve_requests_over_a_transport_that_reports_no_round_t
     }
 }
 
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn a_fixed_timeout_for_a_read_index_is_caught() {
-    blockraft_peers::planted::choose(Some("ReadIndexTimeoutFixed"));
+    blockraft_peers::mutations::choose(Some("ReadIndexTimeoutFixed"));
     assert!(
         std::panic::catch_unwind(distant_members_serve_requests_over_a_transport_that_reports_no_round_trip).is_err()
     );

@@ -31,8 +31,8 @@ const CAUGHT_BY: &[(&str, fn())] = &[
 #[test]
 fn each_mutation_of_a_rule_under_strain_is_caught() {
     for &(mutation, test) in CAUGHT_BY {
-        crate::planted::choose(Some(mutation));
-        blockraft_driver::planted::choose(Some(mutation));
+        crate::mutations::choose(Some(mutation));
+        blockraft_driver::mutations::choose(Some(mutation));
         assert!(catch_unwind(test).is_err(), "nothing catches {mutation}");
     }
 }

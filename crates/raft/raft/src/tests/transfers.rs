@@ -103,9 +103,9 @@ async fn a_receiver_that_has_gone_holds_the_log_only_for_a_while() {
     assert!(group[leader].stats().log_size <= 16);
 }
 
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn the_injected_bug_of_an_unneeded_transfer_is_caught() {
-    crate::planted::choose(Some("UnneededTransferContinues"));
+    crate::mutations::choose(Some("UnneededTransferContinues"));
     assert!(std::panic::catch_unwind(a_transfer_ends_when_another_leader_supplies_the_entries).is_err());
 }

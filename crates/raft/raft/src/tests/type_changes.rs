@@ -442,7 +442,7 @@ async fn a_skipped_variant_changes_no_command_and_no_stored_reply() {
     }
 }
 
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn each_injected_bug_of_the_type_check_is_caught() {
     let bugs: [(&str, fn()); 9] = [
@@ -457,7 +457,7 @@ fn each_injected_bug_of_the_type_check_is_caught() {
         ("StoredReplyChangesVariant", a_skipped_variant_changes_no_command_and_no_stored_reply),
     ];
     for (bug, test) in bugs {
-        crate::planted::choose(Some(bug));
+        crate::mutations::choose(Some(bug));
         assert!(std::panic::catch_unwind(test).is_err(), "nothing catches {bug}");
     }
 }

@@ -176,14 +176,14 @@ async fn a_change_survives_a_restart_of_all_members_in_the_joint_configuration()
     group.check().await;
 }
 
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn each_mistake_that_undoes_a_concurrent_change_is_noticed() {
     for (mistake, test) in [
         ("ConflictIgnored", of_two_concurrent_sets_one_is_a_conflict_and_concurrent_demotions_add_up as fn()),
         ("OvertakenChangeRepeated", a_caller_that_missed_its_own_change_does_not_undo_the_next_one),
     ] {
-        blockraft_peers::planted::choose(Some(mistake));
+        blockraft_peers::mutations::choose(Some(mistake));
         assert!(std::panic::catch_unwind(test).is_err(), "{mistake}");
     }
 }

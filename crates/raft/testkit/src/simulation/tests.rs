@@ -296,7 +296,7 @@ fn long_values_are_shown_around_their_difference() {
     assert!(text.contains("äleftö") && text.contains("ärightö") && text.len() < 5_000);
 }
 
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn the_simulation_notices_each_mistake_of_a_raft_node() {
     for (mistake, laws) in [
@@ -312,8 +312,8 @@ fn the_simulation_notices_each_mistake_of_a_raft_node() {
         ("DamageIgnored", &[Law::Recovers, Law::Isolates]),
         ("DamageStopsCompaction", &[Law::Runs]),
     ] {
-        blockraft_raft::planted::choose(Some(mistake));
-        blockraft_driver::planted::choose(Some(mistake));
+        blockraft_raft::mutations::choose(Some(mistake));
+        blockraft_driver::mutations::choose(Some(mistake));
         let failure = simulation(None).seeds(0..300).check().expect_err(mistake);
         println!("{mistake}: {failure}");
         assert!(laws.contains(&failure.breach.law));

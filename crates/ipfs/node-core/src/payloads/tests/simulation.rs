@@ -3,8 +3,8 @@
 use blockraft_test_inputs::rounds;
 
 use super::world::{Coverage, World};
-#[cfg(seeded_bugs)]
-use crate::planted;
+#[cfg(mutations)]
+use crate::mutations;
 
 fn run(seed: u64) -> Result<Coverage, String> {
     let nodes = [3, 3, 5, 1][seed as usize % 4];
@@ -44,14 +44,14 @@ fn payloads_come_before_entries_and_leave_after_them_whatever_happens() {
     assert!(met.iter().all(|count| *count > 10), "the world is too quiet to prove anything: {all:?}");
 }
 
-#[cfg(seeded_bugs)]
+#[cfg(mutations)]
 #[test]
 fn the_world_notices_every_known_mistake() {
     // The mutations of this module, except `EvictedWhileLogged`, which needs a bucket.
     for mistake in ["ReceiptBeforeDurability", "ReputSeesQueuedDelete", "RemovedCountsAsHeld", "HasInsteadOfReserve", "ReclaimBeforeCompaction", "ReclaimIgnoresLeases", "SnapshotWithoutPayloads"] {
-        planted::choose(Some(mistake));
+        mutations::choose(Some(mistake));
         let caught = (0..24).find_map(|seed| run(seed).err());
-        planted::choose(None);
+        mutations::choose(None);
         println!("{mistake}: {caught:?}");
         assert!(caught.is_some(), "{mistake} went unnoticed");
     }
