@@ -17,7 +17,7 @@ pub(crate) struct Mistake {
     pub(crate) does: String,
     /// A fault or a rule of `sources.toml`.
     pub(crate) source: String,
-    /// `worlds` for the simulator, or the package with the tests that must notice the mistake.
+    /// `simulator`, or the package with the tests that must notice the mistake.
     pub(crate) noticed_by: String,
     #[serde(rename = "place")]
     pub(crate) places: Vec<Place>,

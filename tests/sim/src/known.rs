@@ -28,7 +28,7 @@ pub enum Judge {
 #[must_use]
 pub fn known() -> Vec<Known> {
     let known = LISTED.iter().map(|&(bug, source, noticed_by)| {
-        let judge = if noticed_by == "worlds" { Judge::Worlds } else { Judge::TestsOf(noticed_by) };
+        let judge = if noticed_by == "simulator" { Judge::Worlds } else { Judge::TestsOf(noticed_by) };
         Known { source, bug, judge }
     });
     known.collect()

@@ -37,7 +37,7 @@ pub(crate) fn check(workspace: &Workspace) -> Result<()> {
     process::run(&mut build, LIMIT)?;
     let mut worlds = Command::new(target.join("debug/blockraft-sim"));
     // A search ends at its first finding, and the rarest bug needs over a thousand seeds.
-    worlds.args(["--seeded-bugs", "--seconds", "600"]).env(RECORD, records.path()).env("CARGO_PKG_NAME", "worlds");
+    worlds.args(["--seeded-bugs", "--seconds", "600"]).env(RECORD, records.path()).env("CARGO_PKG_NAME", "simulator");
     process::run(&mut worlds, LIMIT)?;
 
     let known = sources::known(workspace)?;
@@ -76,7 +76,7 @@ mod tests {
         let text = "name = 'Lost'\ndoes = ''\nsource = ''\nnoticed_by = 'core'\nplace = []";
         let known: [Mistake; 1] = [toml::from_str(text).unwrap()];
         let records = tempfile::tempdir().unwrap();
-        for (check, made) in [("worlds", "Lost\n"), ("core", "LostTail\n"), ("core", "LostTail\nLost\n")] {
+        for (check, made) in [("simulator", "Lost\n"), ("core", "LostTail\n"), ("core", "LostTail\nLost\n")] {
             assert!(all_were_made(&known, records.path()).unwrap_err().to_string().contains("Lost (by core)"));
             fs::write(records.path().join(check), made).unwrap();
         }

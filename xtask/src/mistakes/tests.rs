@@ -7,7 +7,7 @@ const MISTAKE: &str = r#"
 name = "Forgotten"
 does = "It is forgotten."
 source = "fault 1"
-noticed_by = "worlds"
+noticed_by = "simulator"
 
 [[mistake.place]]
 file = "crates/a/src/lib.rs"

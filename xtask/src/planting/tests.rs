@@ -13,7 +13,7 @@ fn mistake(name: &str, right: &str, wrong: &str) -> Mistake {
         name: name.to_owned(),
         does: "It goes wrong.".to_owned(),
         source: "fault 1".to_owned(),
-        noticed_by: "worlds".to_owned(),
+        noticed_by: "simulator".to_owned(),
         places: vec![place],
         list: "tests/mistakes/a.toml".to_owned(),
     }

@@ -87,7 +87,7 @@ mod tests {
 name = "Uncounted"
 does = "Nothing is counted."
 source = "rule 1"
-noticed_by = "worlds"
+noticed_by = "simulator"
 
 [[mistake.place]]
 file = "crates/a/src/lib.rs"

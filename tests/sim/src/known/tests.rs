@@ -23,7 +23,7 @@ use crate::mistake::LISTED_IN;
 fn what_worlds_have_to_notice_can_be_chosen_for_them() {
     for (name, _, noticed_by) in LISTED {
         let is_made = LISTED_IN.iter().any(|(_, names)| names.contains(name));
-        assert!(is_made || *noticed_by != "worlds", "no node of a world makes {name}");
+        assert!(is_made || *noticed_by != "simulator", "no node of a world makes {name}");
     }
 }
 
