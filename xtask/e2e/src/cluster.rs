@@ -313,7 +313,7 @@ impl Cluster {
             Load::Model => (plan.features.iter().map(|feature| feature.settings).collect(), Some(MODEL_LOG_ENTRIES)),
         };
         // These features create tokens, which are enforced, while the model's other clients send none.
-        let has_tokens = plan.features.iter().any(|feature| matches!(feature.name, "tokens" | "owners"));
+        let has_tokens = plan.features.iter().any(|feature| matches!(feature.name, "tokens" | "tenants"));
         if has_tokens && matches!(plan.load, Load::Model) {
             settings.push_str("http_insecure = true\n");
         }

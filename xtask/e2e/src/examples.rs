@@ -35,7 +35,7 @@ Examples:
       Compare with etcd and Kubo across network namespaces (docs/reference/performance.md).
   cargo xtask bench --only bucket --only far-bucket --json out.json
       Measure tiered storage, and save the rows.
-  cargo xtask bench upkeep --only backup
+  cargo xtask bench maintenance --only backup
       Measure backups and restores. Each subcommand has its own options and --help.";
 
 pub(crate) const CLIENTS: &str = "\

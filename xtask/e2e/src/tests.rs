@@ -21,7 +21,7 @@ fn a_subcommand_of_bench_has_its_own_options() {
 #[test]
 fn options_of_bench_that_a_subcommand_would_ignore_are_refused() {
     parse("bench --dir lines --seconds 1").unwrap();
-    for line in ["bench --dir a upkeep", "bench --rafts lines", "bench --peers transfers", "bench lines --seconds 1"] {
+    for line in ["bench --dir a upkeep", "bench --rafts lines", "bench --peers transfers", "bench slow-links --seconds 1"] {
         parse(line).unwrap_err();
     }
 }

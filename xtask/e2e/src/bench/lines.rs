@@ -1,4 +1,4 @@
-//! `cargo xtask bench lines`: transfers blocks of 2 MiB over slow and lossy network lines.
+//! `cargo xtask bench slow-links`: transfers blocks of 2 MiB over slow and lossy network lines.
 //!
 //! The result shows the throughput beside the capacity of each line. The nodes are real processes, and the blocks go
 //! through the command line as users run it, with its usual time-out. Each line is tried in two places: between the

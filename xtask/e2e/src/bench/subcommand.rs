@@ -9,7 +9,9 @@ use crate::bench::upkeep::Upkeep;
 
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum Subcommand {
+    #[command(name = "maintenance", alias = "upkeep")]
     Upkeep(Upkeep),
+    #[command(name = "slow-links", alias = "lines")]
     Lines(Lines),
     Transfers(Transfers),
 }

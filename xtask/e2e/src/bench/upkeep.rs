@@ -1,4 +1,4 @@
-//! `cargo xtask bench upkeep`: measures backup, scrub, join and restart, each beside a control from the same run.
+//! `cargo xtask bench maintenance`: measures backup, scrub, join and restart, each beside a control from the same run.
 //!
 //! A figure is printed as soon as it is known. A missed bound is marked; only a failed measurement fails the command.
 

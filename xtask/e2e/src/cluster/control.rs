@@ -46,7 +46,7 @@ impl Control {
             Self::LostPin => Some(("pins", "found {}, expected one of [{\"pin ")),
             Self::WideUnpin => Some(("pins", "an acknowledged pin is missing")),
             Self::RevertedReference => Some(("references", "the reference isn't linearizable")),
-            Self::LostFile => Some(("folders", "found {}, expected one of [{\"file /a/oldest")),
+            Self::LostFile => Some(("mfs", "found {}, expected one of [{\"file /a/oldest")),
             Self::KeptGarbage => Some(("blocks", "garbage stays: 1 blocks")),
             Self::LostDenial => Some(("settings", "the gateway goes by another denylist")),
             Self::LatePoint => Some(("bucket", "restored-point: wrong facts")),
@@ -54,7 +54,7 @@ impl Control {
             Self::FailedStop => Some(("bucket", "didn't exit with 0 after SIGTERM")),
             Self::UnsavedStop => Some(("bucket", "the bucket lacks the pin")),
             Self::UnheardOriginal => Some(("bucket", "took the folder of a living cluster")),
-            Self::WrongUsage => Some(("owners", "the usage differs from a recount: 0 pins of 0 bytes")),
+            Self::WrongUsage => Some(("tenants", "the usage differs from a recount: 0 pins of 0 bytes")),
             Self::StaleBackup => Some(("backups", "restored-backup: wrong facts")),
         }
     }

@@ -118,7 +118,7 @@ pub(crate) fn raise_alarm(world: &World, stage: &mut Stage, place: usize, outcom
         ensure!(has_failed && members.output(place).contains("holds_miscounted"), "the scrub misses the damage");
         Ok(())
     })?;
-    // Without the feature `collection`, the model expects unpinned blocks to stay.
+    // Without the feature `gc`, the model expects unpinned blocks to stay.
     let collectors = if world.collects() { world.endpoints() } else { Vec::new() };
     for at in &collectors {
         eventually(|| {

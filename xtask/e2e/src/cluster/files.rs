@@ -65,7 +65,7 @@ fn until_zero(count: impl Fn() -> Result<usize>) -> Result<()> {
     ended.with_context(|| format!("{left} remain after {} s", CLEANUP_TIME_MAX.as_secs()))?
 }
 
-pub(crate) const FEATURES: [&str; 3] = ["pins", "references", "collection"];
+pub(crate) const FEATURES: [&str; 3] = ["pins", "references", "gc"];
 
 /// The settings for continuous garbage collection.
 pub(crate) const COLLECTION: &str =

@@ -31,7 +31,7 @@ pub(crate) struct Selection {
     #[arg(long)]
     members: bool,
 
-    /// An alias of --features pins,references,collection: test files, pins and references during continuous garbage
+    /// An alias of --features pins,references,gc: test files, pins and references during continuous garbage
     /// collection. Unless other options select faults, nodes are killed, stopped and paused, also with --power-cut
     #[arg(long)]
     files: bool,
@@ -122,10 +122,10 @@ impl Selection {
         };
         let cuts_power = self.power_cut || pattern == Pattern::OnePowerCut || faults.contains(&Fault::PowerCut);
         let plan = Plan { load, features, pattern, faults, cuts_power };
-        let collects = plan.features.iter().any(|feature| feature.name == "collection");
+        let collects = plan.features.iter().any(|feature| feature.name == "gc");
         ensure!(
             !collects || self.control != Some(Control::KeptGarbage),
-            "name --features without collection, which would remove the garbage"
+            "name --features without gc, which would remove the garbage"
         );
         Ok(plan)
     }
@@ -278,7 +278,7 @@ mod tests {
     fn files_is_an_alias_of_three_features_also_in_an_upgrade_and_on_a_single_node() {
         for setting in [SETTING, Setting { is_upgrade: true, ..SETTING }, Setting { nodes: 1, ..SETTING }] {
             let plan = Selection { files: true, ..Selection::default() }.plan(setting).unwrap();
-            assert_eq!(plan.options(), "--features pins,references,collection --faults kill,stop,pause");
+            assert_eq!(plan.options(), "--features pins,references,gc --faults kill,stop,pause");
         }
     }
 

@@ -11,7 +11,7 @@ use crate::cluster::model::judge::PAUSED;
 use crate::cluster::model::world::{Case, Feature};
 
 pub(crate) const FEATURE: Feature = Feature {
-    name: "collection",
+    name: "gc",
     settings: COLLECTION,
     scripts: &[collect, collect, clear_the_way],
     pause: Some(Duration::from_secs(1)),

@@ -10,7 +10,7 @@ use crate::cluster::model::judge;
 use crate::cluster::model::world::{Case, Fact, Feature};
 
 pub(crate) const FEATURE: Feature = Feature {
-    name: "folders",
+    name: "mfs",
     prepare,
     scripts: &[written, linked, written_at_once],
     key: "file",

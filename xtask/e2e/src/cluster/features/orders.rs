@@ -14,7 +14,7 @@ use crate::cluster::model::pin;
 use crate::cluster::model::world::{Case, Fact, Feature, World};
 
 pub(crate) const FEATURE: Feature =
-    Feature { name: "orders", scripts: &[replaced, failing, pinned_again], check, ..Feature::EMPTY };
+    Feature { name: "pin-requests", scripts: &[replaced, failing, pinned_again], check, ..Feature::EMPTY };
 
 fn replaced(case: &mut Case<'_>) -> Result<()> {
     let (old, before) = pinned(case)?;

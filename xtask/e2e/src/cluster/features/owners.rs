@@ -16,7 +16,7 @@ use crate::cluster::model::world::{Case, Fact, Feature, REFUSED_OWNER, World};
 
 /// Each case has owners of its own, and leaves pins for the recount.
 pub(crate) const FEATURE: Feature = Feature {
-    name: "owners",
+    name: "tenants",
     prepare: before_upgrade,
     scripts: &[apart, expiring, limited, deployed, nearly_full, unpinned, after_upgrade],
     key: "owner",

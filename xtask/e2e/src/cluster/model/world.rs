@@ -151,7 +151,7 @@ impl World {
 
     /// Whether blocks without a pin may go at any time.
     pub(crate) fn collects(&self) -> bool {
-        self.has("collection")
+        self.has("gc")
     }
 
     pub(crate) fn has(&self, name: &str) -> bool {
