@@ -193,7 +193,8 @@ fn walk(root: &Path) -> Result<Vec<PathBuf>> {
 }
 
 /// The interfaces and adapters that only the IPFS node uses.
-const NODE_STORAGE: [&str; 4] = ["blockraft-catalog-rocksdb", "blockraft-objects", "blockraft-objects-age", "blockraft-objects-s3"];
+const NODE_STORAGE: [&str; 4] =
+    ["blockraft-catalog-rocksdb", "blockraft-objects", "blockraft-objects-age", "blockraft-objects-s3"];
 
 #[cfg(test)]
 mod tests;

@@ -363,7 +363,7 @@ impl Cli {
         let (tried, all) = (took.len() + missed.len() + open.len(), all.len());
         println!(
             "\nworlds caught {} of {tried}: median {median:.1} s, worst {worst:.1} s; {} more of {all} are for tests: \
-             cargo xtask ci --only seeded",
+             cargo xtask ci --only mutations",
             took.len(),
             all - tried
         );

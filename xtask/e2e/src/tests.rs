@@ -10,8 +10,8 @@ fn parse(line: &str) -> Result<String, clap::Error> {
 #[test]
 fn a_subcommand_of_bench_has_its_own_options() {
     for (name, options) in [
-        ("upkeep", "--only join --small-blocks 5000 --dir a --programs b"),
-        ("lines", "--only lines --at-once 2 --between nodes"),
+        ("maintenance", "--only join --small-blocks 5000 --dir a --programs b"),
+        ("slow-links", "--only lines --at-once 2 --between nodes"),
         ("transfers", "--only http2 --slow-clients --budget-mib 128"),
     ] {
         assert_ne!(parse(&format!("bench {name} {options}")).unwrap(), parse(&format!("bench {name}")).unwrap());
@@ -21,7 +21,9 @@ fn a_subcommand_of_bench_has_its_own_options() {
 #[test]
 fn options_of_bench_that_a_subcommand_would_ignore_are_refused() {
     parse("bench --dir lines --seconds 1").unwrap();
-    for line in ["bench --dir a upkeep", "bench --rafts lines", "bench --peers transfers", "bench slow-links --seconds 1"] {
+    for line in
+        ["bench --dir a upkeep", "bench --rafts lines", "bench --peers transfers", "bench slow-links --seconds 1"]
+    {
         parse(line).unwrap_err();
     }
 }

@@ -119,9 +119,17 @@ fn heavy(tree: &str) -> Vec<&str> {
 
 const BUDGETS: [Budget<'static>; 9] = [
     Budget { name: "blockraft-raft", packages_max: 60, banned: &["cc", "cid"] },
-    Budget { name: "blockraft-core", packages_max: usize::MAX, banned: &["tokio", "librocksdb-sys", "quinn", "quinn-proto"] },
+    Budget {
+        name: "blockraft-core",
+        packages_max: usize::MAX,
+        banned: &["tokio", "librocksdb-sys", "quinn", "quinn-proto"],
+    },
     // It uses tokio's `rt` through `blockraft-files`.
-    Budget { name: "blockraft-node-core", packages_max: usize::MAX, banned: &["blockraft-node", "librocksdb-sys", "quinn", "quinn-proto", "rustls", "mio"] },
+    Budget {
+        name: "blockraft-node-core",
+        packages_max: usize::MAX,
+        banned: &["blockraft-node", "librocksdb-sys", "quinn", "quinn-proto", "rustls", "mio"],
+    },
     Budget { name: "blockraft-log-file", packages_max: usize::MAX, banned: &["cc", "cid"] },
     Budget { name: "blockraft-log-redb", packages_max: usize::MAX, banned: &["cc", "cid"] },
     Budget { name: "blockraft-raft-blocks", packages_max: usize::MAX, banned: &["librocksdb-sys"] },
@@ -179,7 +187,8 @@ mod tests {
 
     #[test]
     fn only_the_swarm_and_the_program_may_use_libp2p() {
-        let tree = "libp2p v0.57.1\nblockraft-swarm v0.2.0 (/w)\nblockraft-cli v0.2.0 (/w)\nblockraft-server v0.2.0 (/w)";
+        let tree =
+            "libp2p v0.57.1\nblockraft-swarm v0.2.0 (/w)\nblockraft-cli v0.2.0 (/w)\nblockraft-server v0.2.0 (/w)";
         assert_eq!(further_users_of_libp2p(tree), ["blockraft-server"]);
     }
 

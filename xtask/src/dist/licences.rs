@@ -98,7 +98,16 @@ impl Package {
 /// The registry's crates that are part of the program on this platform, without macros and build scripts.
 fn linked(workspace: &Workspace) -> Result<Vec<Package>> {
     let mut tree = workspace.cargo();
-    tree.args(["tree", "--locked", "--package", "blockraft-cli", "--edges", "normal,no-proc-macro", "--prefix", "none"]);
+    tree.args([
+        "tree",
+        "--locked",
+        "--package",
+        "blockraft-cli",
+        "--edges",
+        "normal,no-proc-macro",
+        "--prefix",
+        "none",
+    ]);
     let tree = process::capture(tree.args(["--format", "{p}"]))?;
     let named: Vec<(&str, &str)> = tree
         .lines()

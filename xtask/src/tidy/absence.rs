@@ -8,7 +8,10 @@ use crate::tidy::tree::Tree;
 pub(crate) fn check(tree: &Tree) -> Vec<Finding> {
     let is_shipped = |path: &str| path.contains("/src/") && !EXEMPT.contains(&path);
     let mut findings = Vec::new();
-    for file in tree.rust_files().filter(|file| file.is_in(&["crates", "examples"]) && !file.is_test() && is_shipped(&file.path)) {
+    for file in tree
+        .rust_files()
+        .filter(|file| file.is_in(&["crates", "examples"]) && !file.is_test() && is_shipped(&file.path))
+    {
         for (number, line) in file.lines().take_while(|(_, line)| *line != "mod tests {") {
             if !line.trim_start().starts_with("//") && (line.contains(".exists()") || line.contains("Path::exists")) {
                 let instead = "use `try_exists`, or `file_access.rs` in blockraft-server, and handle the error";

@@ -9,7 +9,8 @@ use crate::tidy::finding::Finding;
 use crate::tidy::tree::{TextFile, Tree};
 
 pub(crate) fn check(tree: &Tree) -> Vec<Finding> {
-    let mut findings = Vec::from_iter(CLIPPY_CRATES.iter().filter_map(|directory| clippy_configuration(tree, directory)));
+    let mut findings =
+        Vec::from_iter(CLIPPY_CRATES.iter().filter_map(|directory| clippy_configuration(tree, directory)));
     let shipped = tree.rust_files().filter(|file| !file.is_test() && !is_suite(&file.path));
     for file in shipped.filter(|file| file.is_in(WITHOUT_IO) && !file.is_in(EXEMPT)) {
         let Some(source) = file.source() else { continue };
@@ -58,9 +59,17 @@ impl Ban {
 
 /// The modules that must do no I/O.
 const WITHOUT_IO: &[&str] = &[
-    "crates/base/blocks/src", "crates/base/input/src", "crates/base/log/src", "crates/base/objects/src", "crates/base/table/src",
-    "crates/base/transport/src", "crates/base/types/src", "crates/ipfs/catalog/src", "crates/ipfs/files/src/dag",
-    "crates/ipfs/node-core/src/payloads", "crates/raft/core/src",
+    "crates/base/blocks/src",
+    "crates/base/input/src",
+    "crates/base/log/src",
+    "crates/base/objects/src",
+    "crates/base/table/src",
+    "crates/base/transport/src",
+    "crates/base/types/src",
+    "crates/ipfs/catalog/src",
+    "crates/ipfs/files/src/dag",
+    "crates/ipfs/node-core/src/payloads",
+    "crates/raft/core/src",
 ];
 
 /// The modules inside [`WITHOUT_IO`] that access files on behalf of adapters.
@@ -68,9 +77,18 @@ const EXEMPT: &[&str] = &["crates/base/blocks/src/kubo_layout", "crates/base/log
 
 /// The crates that link `clippy-no-io.toml`.
 const CLIPPY_CRATES: &[&str] = &[
-    "crates/base/blocks", "crates/base/input", "crates/base/log", "crates/base/objects", "crates/base/table",
-    "crates/base/transport", "crates/base/types", "crates/ipfs/catalog", "crates/ipfs/node-core", "crates/ipfs/protocol",
-    "crates/raft/core", "tests/inputs",
+    "crates/base/blocks",
+    "crates/base/input",
+    "crates/base/log",
+    "crates/base/objects",
+    "crates/base/table",
+    "crates/base/transport",
+    "crates/base/types",
+    "crates/ipfs/catalog",
+    "crates/ipfs/node-core",
+    "crates/ipfs/protocol",
+    "crates/raft/core",
+    "tests/inputs",
 ];
 
 const BANS: &[Ban] = &[
@@ -153,7 +171,10 @@ mod tests {
     fn a_module_is_its_file_and_its_directory() {
         let findings = |path: &str| found(&format!("crates/{path}"), "use std::fs;");
         assert_eq!(["ipfs/files/src/dag.rs", "ipfs/files/src/dag/a.rs", "base/log/src/a.rs"].map(findings), [1; 3]);
-        assert_eq!(["ipfs/files/src/dags.rs", "base/log/src/directory.rs", "base/log/src/directory/a.rs"].map(findings), [0; 3]);
+        assert_eq!(
+            ["ipfs/files/src/dags.rs", "base/log/src/directory.rs", "base/log/src/directory/a.rs"].map(findings),
+            [0; 3]
+        );
     }
 
     #[test]

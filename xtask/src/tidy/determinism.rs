@@ -7,7 +7,9 @@ use crate::tidy::tree::Tree;
 
 pub(crate) fn check(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
-    for file in tree.rust_files().filter(|file| !file.is_test() && file.is_in(SIMULATED) && !EXEMPT.contains(&&*file.path)) {
+    for file in
+        tree.rust_files().filter(|file| !file.is_test() && file.is_in(SIMULATED) && !EXEMPT.contains(&&*file.path))
+    {
         let lines = file.lines().take_while(|(_, line)| *line != "mod tests {");
         let mut code: Vec<_> = lines.map(|(number, line)| (number, line.trim().to_owned())).collect();
         code.retain(|(_, line)| !line.starts_with("//"));
@@ -29,7 +31,13 @@ pub(crate) fn check(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-const SIMULATED: &[&str] = &["crates/ipfs/node/src", "crates/ipfs/node-core/src/keeper", "crates/ipfs/node-core/src/member", "crates/ipfs/node-core/src/tiering", "crates/raft/peers/src"];
+const SIMULATED: &[&str] = &[
+    "crates/ipfs/node/src",
+    "crates/ipfs/node-core/src/keeper",
+    "crates/ipfs/node-core/src/member",
+    "crates/ipfs/node-core/src/tiering",
+    "crates/raft/peers/src",
+];
 
 /// The files that choose between production and simulation.
 const EXEMPT: &[&str] = &["crates/ipfs/node/src/runtime.rs", "crates/ipfs/node/src/consensus_loop.rs"];

@@ -41,7 +41,7 @@ fn line_of(tree: &Tree, mistake: &Mistake) -> usize {
 }
 
 const FIX: &str = "if the code still keeps to the rule, write its new text behind `right` and make `wrong` break the rule \
-                   there (longer texts, or `after`, tell places apart); `cargo xtask ci --only seeded` shows that the \
+                   there (longer texts, or `after`, tell places apart); `cargo xtask ci --only mutations` shows that the \
                    mistake is noticed";
 
 #[cfg(test)]

@@ -10,9 +10,9 @@ use blockraft_types::{GroupId, HardState, LogIndex, LostTail, NodeId, Position, 
 use super::scribe::{self, BIRTH, GROUP, SMALL, Scribe};
 use crate::audit::audit;
 use crate::config::OPEN_FILES_MAX;
-use crate::open::OpenError;
 #[cfg(mutations)]
 use crate::mutations;
+use crate::open::OpenError;
 use crate::record::{decode_entry, encode_entry};
 use crate::store::RocksLog;
 use crate::{engine, key, watermark};

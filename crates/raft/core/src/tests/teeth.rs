@@ -1,6 +1,6 @@
 //! Every mistake of `tests/mistakes/core.toml` must violate an invariant.
 //!
-//! Without the mistake, the same seeds must pass. Part of `cargo xtask ci --only seeded`. `BLOCKRAFT_MISTAKE` chooses a
+//! Without the mistake, the same seeds must pass. Part of `cargo xtask ci --only mutations`. `BLOCKRAFT_MISTAKE` chooses a
 //! mistake by name.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};

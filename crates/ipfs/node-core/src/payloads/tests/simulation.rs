@@ -48,7 +48,15 @@ fn payloads_come_before_entries_and_leave_after_them_whatever_happens() {
 #[test]
 fn the_world_notices_every_known_mistake() {
     // The mutations of this module, except `EvictedWhileLogged`, which needs a bucket.
-    for mistake in ["ReceiptBeforeDurability", "ReputSeesQueuedDelete", "RemovedCountsAsHeld", "HasInsteadOfReserve", "ReclaimBeforeCompaction", "ReclaimIgnoresLeases", "SnapshotWithoutPayloads"] {
+    for mistake in [
+        "ReceiptBeforeDurability",
+        "ReputSeesQueuedDelete",
+        "RemovedCountsAsHeld",
+        "HasInsteadOfReserve",
+        "ReclaimBeforeCompaction",
+        "ReclaimIgnoresLeases",
+        "SnapshotWithoutPayloads",
+    ] {
         mutations::choose(Some(mistake));
         let caught = (0..24).find_map(|seed| run(seed).err());
         mutations::choose(None);
