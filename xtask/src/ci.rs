@@ -113,6 +113,7 @@ mod tests {
             "seeds",
             "random",
             "mutations",
+            "facade",
             "first-command",
             "dependents",
             "released-programs",

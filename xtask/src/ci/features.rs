@@ -1,6 +1,8 @@
-//! Checks that plain cargo, the demo and every part of the tests share one build.
+//! Checks that plain cargo, the demo and every part of the tests share one build, and that the features of
+//! `blockraft` work separately.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use anyhow::{Result, ensure};
 
@@ -24,6 +26,16 @@ pub(crate) fn check(workspace: &Workspace) -> Result<()> {
              dependencies in {manifest}/Cargo.toml.",
             different.join("; ")
         );
+    }
+    Ok(())
+}
+
+/// The workspace builds `blockraft` only with all features but `aws-lc-rs`, which would hide a missing `cfg`.
+pub(crate) fn check_facade(workspace: &Workspace) -> Result<()> {
+    for features in ["", "blocks", "ring", "rocksdb"] {
+        let mut cargo = workspace.cargo();
+        cargo.args(["clippy", "--locked", "--package=blockraft", "--no-default-features", "--features", features]);
+        process::run_quoted(cargo.args(["--", "-D", "warnings"]), Duration::from_secs(60 * 60))?;
     }
     Ok(())
 }

@@ -31,7 +31,7 @@ pub(crate) fn check(workspace: &Workspace) -> Result<()> {
         let suffix = target.replace('-', "_");
         cargo.args(["--target", target]).env(format!("CC_{suffix}"), &stub).env(format!("AR_{suffix}"), &stub);
     }
-    cargo.args(CRATES.map(|name| format!("--package=blockraft-{name}")));
+    cargo.arg("--package=blockraft").args(CRATES.map(|name| format!("--package=blockraft-{name}")));
     process::run_quoted(&mut cargo, Duration::from_secs(60 * 60))
 }
 
@@ -63,7 +63,7 @@ const TARGETS: [&str; 2] = ["x86_64-pc-windows-msvc", "aarch64-apple-darwin"];
 /// The newest release for which conda-forge has both standard libraries. It is older than our `rust-version`.
 const CONDA_RUST: &str = "1.96.0";
 
-/// The crates of the library that need no RocksDB.
+/// The crates of the library below `blockraft` that need no RocksDB.
 const CRATES: [&str; 21] = [
     "blocks",
     "core",

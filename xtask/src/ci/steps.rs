@@ -133,6 +133,8 @@ pub(crate) const STEPS: &[Step] = &[
     Step::new("random", "both simulators violate no invariant from a random first seed", runs::random_seeds)
         .only(Tier::Full),
     Step::new("mutations", "tests and simulated clusters detect every injected bug", seeded::check).only(Tier::Full),
+    Step::new("facade", "the crate blockraft compiles without features, and with single ones", features::check_facade)
+        .only(Tier::Full),
     Step::new("first-command", "the README's first command builds and works", runs::first_command).only(Tier::Full),
     Step::new(
         "dependents",
