@@ -19,11 +19,21 @@ fn a_subcommand_of_bench_has_its_own_options() {
 }
 
 #[test]
+fn the_old_names_of_two_subcommands_still_work() {
+    for (old, new) in [("upkeep", "maintenance"), ("lines", "slow-links")] {
+        assert_eq!(parse(&format!("bench {old}")).unwrap(), parse(&format!("bench {new}")).unwrap());
+    }
+}
+
+#[test]
 fn options_of_bench_that_a_subcommand_would_ignore_are_refused() {
     parse("bench --dir lines --seconds 1").unwrap();
-    for line in
-        ["bench --dir a upkeep", "bench --rafts lines", "bench --peers transfers", "bench slow-links --seconds 1"]
-    {
+    for line in [
+        "bench --dir a maintenance",
+        "bench --rafts slow-links",
+        "bench --peers transfers",
+        "bench slow-links --seconds 1",
+    ] {
         parse(line).unwrap_err();
     }
 }
