@@ -93,7 +93,7 @@ Daily work:
 Simulation:
   cargo xtask sim --seeds 10000                Run many seeds; --bucket adds a faulty bucket to each
   cargo xtask sim --catch-up 10240             Join a cluster that holds 10 GiB, with a power cut at 90 %
-  cargo xtask sim --seeded-bugs --seconds 60   Check that the simulator detects the bugs in tests/mistakes
+  cargo xtask sim --seeded-bugs --seconds 60   Check that the simulator detects the bugs in tests/mutations
 
 `cargo xtask COMMAND --help` describes a command. Commands that start clusters use a temporary directory.
 It is deleted on exit, even after a signal, except for files that the command reports as kept.";

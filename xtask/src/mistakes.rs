@@ -1,4 +1,4 @@
-//! The list of known mistakes in `tests/mistakes`.
+//! The list of known mistakes in `tests/mutations`.
 //!
 //! For every mistake, the list names the effect, the source, the tests that must notice the mistake, and the source
 //! texts to change.
@@ -14,12 +14,12 @@ use serde::Deserialize;
 pub(crate) struct Mistake {
     pub(crate) name: String,
     /// The effect, in a plain sentence.
-    pub(crate) does: String,
+    pub(crate) description: String,
     /// A fault or a rule of `sources.toml`.
     pub(crate) source: String,
     /// `simulator`, or the package with the tests that must notice the mistake.
-    pub(crate) noticed_by: String,
-    #[serde(rename = "place")]
+    pub(crate) detected_by: String,
+    #[serde(rename = "site")]
     pub(crate) places: Vec<Place>,
     /// The file that lists the mistake.
     #[serde(skip)]
@@ -35,14 +35,14 @@ pub(crate) struct Place {
     /// The text directly before the right text, needed if the right text alone occurs more than once.
     #[serde(default)]
     pub(crate) after: String,
-    /// An expression, or whole statements. Empty if the file only gets the items in `beside`.
+    /// An expression, or whole statements. Empty if the file only gets the items in `append`.
     #[serde(default)]
-    pub(crate) right: String,
+    pub(crate) original: String,
     #[serde(default)]
-    pub(crate) wrong: String,
+    pub(crate) mutated: String,
     /// Items that only the wrong texts need, appended to the file.
     #[serde(default)]
-    pub(crate) beside: String,
+    pub(crate) append: String,
 }
 
 /// Whether the file at `path` is part of the list.
@@ -75,8 +75,8 @@ pub(crate) fn parse<'a>(files: impl IntoIterator<Item = (&'a str, &'a str)>) -> 
             "{list}: `{name}` is from `{source}`, which {FOLDER}{SOURCES} doesn't explain"
         );
         ensure!(!places.is_empty(), "{list}: `{name}` changes nothing");
-        for Place { file, right, beside, .. } in places {
-            ensure!(!right.is_empty() || !beside.is_empty(), "{list}: `{name}` names no text in {file}");
+        for Place { file, original, append, .. } in places {
+            ensure!(!original.is_empty() || !append.is_empty(), "{list}: `{name}` names no text in {file}");
         }
     }
     Ok(mistakes)
@@ -90,12 +90,12 @@ pub(crate) fn with_plain_line_ends(text: &str) -> String {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct ListFile {
-    #[serde(rename = "mistake")]
+    #[serde(rename = "mutation")]
     mistakes: Vec<Mistake>,
 }
 
 /// The folder of the list.
-pub(crate) const FOLDER: &str = "tests/mistakes/";
+pub(crate) const FOLDER: &str = "tests/mutations/";
 
 /// Explains the numbers of faults and rules.
 const SOURCES: &str = "sources.toml";

@@ -40,12 +40,12 @@ pub(crate) enum Reason {
 pub(crate) fn plant<'a>(text: &str, changes: &[Change<'a>]) -> Result<String, Vec<Misfit<'a>>> {
     let text = with_plain_line_ends(text);
     let (mut misfits, mut spans) = (Vec::new(), BTreeMap::<(usize, usize), Vec<Change<'a>>>::new());
-    for &change in changes.iter().filter(|change| !change.place.right.is_empty()) {
-        let Place { after, right, .. } = change.place;
-        let searched = format!("{after}{right}");
+    for &change in changes.iter().filter(|change| !change.place.original.is_empty()) {
+        let Place { after, original, .. } = change.place;
+        let searched = format!("{after}{original}");
         let mut found = text.match_indices(&searched).map(|(at, _)| at + after.len());
         match (found.next(), found.count()) {
-            (Some(start), 0) => spans.entry((start, start + right.len())).or_default().push(change),
+            (Some(start), 0) => spans.entry((start, start + original.len())).or_default().push(change),
             (first, others) => {
                 let times = usize::from(first.is_some()) + others;
                 misfits.push(misfit(change, Reason::Found { times }));
@@ -68,26 +68,26 @@ pub(crate) fn plant<'a>(text: &str, changes: &[Change<'a>]) -> Result<String, Ve
         copied = end;
     }
     planted.push_str(&text[copied..]);
-    let beside: BTreeSet<&str> = changes.iter().map(|change| change.place.beside.as_str()).collect();
-    beside.into_iter().for_each(|items| planted.push_str(items));
+    let append: BTreeSet<&str> = changes.iter().map(|change| change.place.append.as_str()).collect();
+    append.into_iter().for_each(|items| planted.push_str(items));
     Ok(planted)
 }
 
 /// Checks for each mistake in turn; the last branch is the right text.
-fn choice(before: &str, right: &str, changes: &[Change<'_>]) -> String {
+fn choice(before: &str, original: &str, changes: &[Change<'_>]) -> String {
     let asked = changes.iter().map(|Change { number, place, .. }| {
         // The wrong text is on a separate line, since it may end with a comment.
-        format!("if crate::mutations::is_made({number}) {{\n{}\n}} else ", place.wrong)
+        format!("if crate::mutations::is_made({number}) {{\n{}\n}} else ", place.mutated)
     });
-    let choice = format!("{}{{\n{right}\n}}", asked.collect::<String>());
-    if is_statement(before, right) { choice } else { format!("({choice})") }
+    let choice = format!("{}{{\n{original}\n}}", asked.collect::<String>());
+    if is_statement(before, original) { choice } else { format!("({choice})") }
 }
 
-/// Whether `right`, which follows `before`, is whole statements. Expressions need parentheses, and statements can't
+/// Whether `original`, which follows `before`, is whole statements. Expressions need parentheses, and statements can't
 /// have any.
-fn is_statement(before: &str, right: &str) -> bool {
+fn is_statement(before: &str, original: &str) -> bool {
     let begins_a_line = before.rsplit('\n').next().is_some_and(|indent| indent.trim().is_empty());
-    right.ends_with(';') || begins_a_line && right.ends_with('}')
+    original.ends_with(';') || begins_a_line && original.ends_with('}')
 }
 
 const fn misfit(Change { mistake, place, .. }: Change<'_>, reason: Reason) -> Misfit<'_> {
@@ -96,14 +96,14 @@ const fn misfit(Change { mistake, place, .. }: Change<'_>, reason: Reason) -> Mi
 
 impl fmt::Display for Misfit<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (Mistake { name, does, list, .. }, file) = (self.mistake, &self.place.file);
-        write!(f, "{file} is guarded against the known mistake `{name}` of {list} (“{does}”), ")?;
+        let (Mistake { name, description, list, .. }, file) = (self.mistake, &self.place.file);
+        write!(f, "{file} is guarded against the known mistake `{name}` of {list} (“{description}”), ")?;
         match &self.reason {
             Reason::Found { times: 0 } => {
-                write!(f, "but the text that is right there has changed:\n{}", self.place.right)
+                write!(f, "but the text that is right there has changed:\n{}", self.place.original)
             }
             Reason::Found { times } => {
-                write!(f, "but the text that is right there stands in {times} places:\n{}", self.place.right)
+                write!(f, "but the text that is right there stands in {times} places:\n{}", self.place.original)
             }
             Reason::Overlaps { name } => write!(f, "but the text that is right there overlaps that of `{name}`"),
         }

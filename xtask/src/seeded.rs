@@ -1,6 +1,6 @@
 //! Builds in which known mistakes can be switched on.
 //!
-//! No source file contains a mistake. `tests/mistakes` lists them, and the build compiles a copy of the sources in
+//! No source file contains a mistake. `tests/mutations` lists them, and the build compiles a copy of the sources in
 //! which each mistake can be chosen at run time. For members of the workspace, cargo calls a script in front of
 //! `rustc`, and the script replaces the crate by its copy. Dependencies are shared with every other build
 //! that selects the same packages. So that selecting the whole workspace costs little, the script replaces all crates

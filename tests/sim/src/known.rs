@@ -1,6 +1,6 @@
 //! The known mistakes, with their sources and the tests that must notice them.
 //!
-//! They are listed in `tests/mistakes`; `sources.toml` there explains the numbers of faults and rules.
+//! They are listed in `tests/mutations`; `sources.toml` there explains the numbers of faults and rules.
 
 use crate::mutations::LISTED;
 

@@ -10,7 +10,7 @@ pub struct Planted {
 }
 
 impl Planted {
-    /// Plants the mistake `name` from the lists in `tests/mistakes`.
+    /// Plants the mistake `name` from the lists in `tests/mutations`.
     #[cfg(mutations)]
     #[must_use]
     pub const fn bug(name: &'static str) -> Self {

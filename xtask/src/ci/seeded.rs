@@ -49,15 +49,15 @@ pub(crate) fn check(workspace: &Workspace) -> Result<()> {
 /// Fails unless a wrong text of each mistake ran under the check that has to notice the mistake.
 fn all_were_made(known: &[Mistake], records: &Path) -> Result<()> {
     let mut left_out = Vec::new();
-    for Mistake { name, noticed_by, .. } in known {
-        if !fs::read_to_string(records.join(noticed_by)).is_ok_and(|made| made.lines().any(|line| line == name)) {
-            left_out.push(format!("{name} (by {noticed_by})"));
+    for Mistake { name, detected_by, .. } in known {
+        if !fs::read_to_string(records.join(detected_by)).is_ok_and(|made| made.lines().any(|line| line == name)) {
+            left_out.push(format!("{name} (by {detected_by})"));
         }
     }
     ensure!(
         left_out.is_empty(),
         "these mistakes were never made: {}\n  Fix: choose each in a test under `#[cfg(mutations)]`, or correct \
-         `noticed_by`.",
+         `detected_by`.",
         left_out.join(", ")
     );
     Ok(())
@@ -73,7 +73,7 @@ mod tests {
 
     #[test]
     fn a_mistake_counts_only_if_the_named_check_made_it() {
-        let text = "name = 'Lost'\ndoes = ''\nsource = ''\nnoticed_by = 'core'\nplace = []";
+        let text = "name = 'Lost'\ndescription = ''\nsource = ''\ndetected_by = 'core'\nsite = []";
         let known: [Mistake; 1] = [toml::from_str(text).unwrap()];
         let records = tempfile::tempdir().unwrap();
         for (check, made) in [("simulator", "Lost\n"), ("core", "LostTail\n"), ("core", "LostTail\nLost\n")] {

@@ -1,48 +1,48 @@
 use super::{is_listed, parse};
 
-const SOURCES: (&str, &str) = ("tests/mistakes/sources.toml", "\"fault 1\" = \"Something is forgotten.\"\n");
+const SOURCES: (&str, &str) = ("tests/mutations/sources.toml", "\"fault 1\" = \"Something is forgotten.\"\n");
 
 const MISTAKE: &str = r#"
-[[mistake]]
+[[mutation]]
 name = "Forgotten"
-does = "It is forgotten."
+description = "It is forgotten."
 source = "fault 1"
-noticed_by = "simulator"
+detected_by = "simulator"
 
-[[mistake.place]]
+[[mutation.site]]
 file = "crates/a/src/lib.rs"
-right = '''
+original = '''
 remember();
 keep();'''
-wrong = ''
+mutated = ''
 "#;
 
 #[test]
 fn a_mistake_is_read_with_its_places() {
-    let mistakes = parse([("tests/mistakes/a.toml", MISTAKE), SOURCES]).unwrap();
+    let mistakes = parse([("tests/mutations/a.toml", MISTAKE), SOURCES]).unwrap();
     let [mistake] = mistakes.as_slice() else { panic!("one is listed") };
-    assert_eq!((mistake.name.as_str(), mistake.list.as_str()), ("Forgotten", "tests/mistakes/a.toml"));
-    assert_eq!(mistake.places.first().unwrap().right, "remember();\nkeep();");
+    assert_eq!((mistake.name.as_str(), mistake.list.as_str()), ("Forgotten", "tests/mutations/a.toml"));
+    assert_eq!(mistake.places.first().unwrap().original, "remember();\nkeep();");
 }
 
 #[test]
 fn line_ends_and_a_byte_order_mark_of_an_editor_change_nothing() {
     let from_windows = format!("\u{feff}{}", MISTAKE.replace('\n', "\r\n"));
-    let mistakes = parse([("tests/mistakes/a.toml", from_windows.as_str()), SOURCES]).unwrap();
-    assert_eq!(mistakes.first().unwrap().places.first().unwrap().right, "remember();\nkeep();");
+    let mistakes = parse([("tests/mutations/a.toml", from_windows.as_str()), SOURCES]).unwrap();
+    assert_eq!(mistakes.first().unwrap().places.first().unwrap().original, "remember();\nkeep();");
 }
 
 #[test]
 fn a_list_that_is_wrong_is_refused_with_its_file() {
-    let refused = |text: &str| format!("{:#}", parse([("tests/mistakes/a.toml", text), SOURCES]).unwrap_err());
+    let refused = |text: &str| format!("{:#}", parse([("tests/mutations/a.toml", text), SOURCES]).unwrap_err());
     assert!(refused(&MISTAKE.repeat(2)).contains("two mistakes named `Forgotten`"));
     assert!(refused(&MISTAKE.replace("fault 1", "fault 2")).contains("sources.toml doesn't explain"));
-    assert!(refused(&MISTAKE.replace("wrong", "wrongg")).contains("tests/mistakes/a.toml"));
+    assert!(refused(&MISTAKE.replace("mutated", "mutatedd")).contains("tests/mutations/a.toml"));
     assert!(refused(&MISTAKE.replace("remember();\nkeep();", "")).contains("names no text"));
 }
 
 #[test]
 fn only_its_own_folder_belongs_to_the_list() {
-    assert!(is_listed("tests/mistakes/core.toml"));
-    assert!(!is_listed("tests/Cargo.toml") && !is_listed("tests/mistakes/notes.md"));
+    assert!(is_listed("tests/mutations/core.toml"));
+    assert!(!is_listed("tests/Cargo.toml") && !is_listed("tests/mutations/notes.md"));
 }

@@ -1,21 +1,21 @@
 use super::{Change, Misfit, Reason, plant};
 use crate::mistakes::{Mistake, Place};
 
-fn mistake(name: &str, right: &str, wrong: &str) -> Mistake {
+fn mistake(name: &str, original: &str, mutated: &str) -> Mistake {
     let place = Place {
         file: "a.rs".to_owned(),
         after: String::new(),
-        right: right.to_owned(),
-        wrong: wrong.to_owned(),
-        beside: String::new(),
+        original: original.to_owned(),
+        mutated: mutated.to_owned(),
+        append: String::new(),
     };
     Mistake {
         name: name.to_owned(),
-        does: "It goes wrong.".to_owned(),
+        description: "It goes wrong.".to_owned(),
         source: "fault 1".to_owned(),
-        noticed_by: "simulator".to_owned(),
+        detected_by: "simulator".to_owned(),
         places: vec![place],
-        list: "tests/mistakes/a.toml".to_owned(),
+        list: "tests/mutations/a.toml".to_owned(),
     }
 }
 
@@ -78,7 +78,7 @@ fn texts_that_overlap_without_being_equal_are_a_misfit() {
 #[test]
 fn items_that_wrong_texts_need_are_appended_once() {
     let mut mistakes = [mistake("A", "a", "f()"), mistake("B", "b", "f()")];
-    mistakes.iter_mut().for_each(|mistake| mistake.places[0].beside = "\nfn f() {}\n".to_owned());
+    mistakes.iter_mut().for_each(|mistake| mistake.places[0].append = "\nfn f() {}\n".to_owned());
     assert_eq!(plant("a b", &changes(&mistakes)).unwrap().matches("fn f() {}").count(), 1);
 }
 
@@ -96,7 +96,7 @@ fn a_misfit_names_the_mistake_and_the_list() {
     let misfits: Vec<Misfit<'_>> = plant("a()", &changes(&mistakes)).unwrap_err();
     let words = misfits.first().unwrap().to_string();
     assert!(
-        ["`A`", "tests/mistakes/a.toml", "It goes wrong.", "b()"].iter().all(|part| words.contains(part)),
+        ["`A`", "tests/mutations/a.toml", "It goes wrong.", "b()"].iter().all(|part| words.contains(part)),
         "{words}"
     );
 }

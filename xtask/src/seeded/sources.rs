@@ -120,7 +120,7 @@ fn switch(made: &[&Mistake], others: &str) -> String {
 fn table(known: &[Mistake]) -> String {
     let rows = known
         .iter()
-        .map(|Mistake { name, source, noticed_by, .. }| format!("        ({name:?}, {source:?}, {noticed_by:?}),\n"));
+        .map(|Mistake { name, source, detected_by, .. }| format!("        ({name:?}, {source:?}, {detected_by:?}),\n"));
     format!("    pub const LISTED: &[(&str, &str, &str)] = &[\n{}    ];\n", rows.collect::<String>())
 }
 

@@ -40,9 +40,9 @@ fn line_of(tree: &Tree, mistake: &Mistake) -> usize {
     lines.into_iter().find_map(|(line, text)| (text.trim_end() == name).then_some(line)).unwrap_or(1)
 }
 
-const FIX: &str = "if the code still keeps to the rule, write its new text behind `right` and make `wrong` break the rule \
-                   there (longer texts, or `after`, tell places apart); `cargo xtask ci --only mutations` shows that the \
-                   mistake is noticed";
+const FIX: &str = "if the code still follows the rule, put its new text in `original`, and make `mutated` break the rule \
+                   there (a longer text, or `after`, selects one site); `cargo xtask ci --only mutations` checks that the \
+                   mutation is detected";
 
 #[cfg(test)]
 mod tests {
@@ -52,8 +52,8 @@ mod tests {
 
     fn findings(code: &str) -> Vec<Finding> {
         check(&Tree::of_files(&[
-            ("tests/mistakes/sources.toml", "\"rule 1\" = \"Count first.\"\n"),
-            ("tests/mistakes/a.toml", LIST),
+            ("tests/mutations/sources.toml", "\"rule 1\" = \"Count first.\"\n"),
+            ("tests/mutations/a.toml", LIST),
             ("crates/a/src/lib.rs", code),
         ]))
     }
@@ -67,31 +67,31 @@ mod tests {
     fn a_line_that_changed_is_found_with_the_mistake_that_it_guards_against() {
         let findings = findings("fn f() {\n    recount();\n}\n");
         let [finding] = findings.as_slice() else { panic!("{findings:?}") };
-        assert_eq!(finding.place, "tests/mistakes/a.toml:2");
+        assert_eq!(finding.place, "tests/mutations/a.toml:2");
         assert!(finding.what.contains("crates/a/src/lib.rs") && finding.what.contains("`Uncounted`"), "{finding}");
     }
 
     #[test]
     fn a_line_that_stands_twice_and_a_file_that_is_gone_are_found() {
         assert_eq!(findings("    count();\n    count();\n").len(), 1);
-        let files = [("tests/mistakes/sources.toml", "\"rule 1\" = \"\"\n"), ("tests/mistakes/a.toml", LIST)];
+        let files = [("tests/mutations/sources.toml", "\"rule 1\" = \"\"\n"), ("tests/mutations/a.toml", LIST)];
         assert_eq!(check(&Tree::of_files(&files)).len(), 1);
     }
 
     #[test]
     fn a_list_that_cant_be_read_is_found() {
-        assert_eq!(check(&Tree::of_files(&[("tests/mistakes/a.toml", LIST)])).len(), 1);
+        assert_eq!(check(&Tree::of_files(&[("tests/mutations/a.toml", LIST)])).len(), 1);
     }
 
-    const LIST: &str = r#"[[mistake]]
+    const LIST: &str = r#"[[mutation]]
 name = "Uncounted"
-does = "Nothing is counted."
+description = "Nothing is counted."
 source = "rule 1"
-noticed_by = "simulator"
+detected_by = "simulator"
 
-[[mistake.place]]
+[[mutation.site]]
 file = "crates/a/src/lib.rs"
-right = "    count();"
-wrong = ""
+original = "    count();"
+mutated = ""
 "#;
 }

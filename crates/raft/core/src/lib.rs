@@ -227,7 +227,7 @@
 //!
 //! `src/tests/paper.rs` tests each claim of the paper, and `src/tests/pitfalls.rs` tests for known bugs of other
 //! implementations. `src/tests/teeth.rs` runs mutation tests: it injects the bugs listed in the repository's
-//! `tests/mistakes/`, one at a time, and checks that the tests fail.
+//! `tests/mutations/`, one at a time, and checks that the tests fail.
 //!
 //! # Caller requirements
 //!

@@ -1,4 +1,4 @@
-//! Every mistake of `tests/mistakes/core.toml` must violate an invariant.
+//! Every mistake of `tests/mutations/core.toml` must violate an invariant.
 //!
 //! Without the mistake, the same seeds must pass. Part of `cargo xtask ci --only mutations`. `BLOCKRAFT_MISTAKE` chooses a
 //! mistake by name.

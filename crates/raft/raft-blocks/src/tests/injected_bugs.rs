@@ -1,4 +1,4 @@
-//! Each bug of `tests/mistakes/raft-blocks.toml` fails a test that passes without it.
+//! Each bug of `tests/mutations/raft-blocks.toml` fails a test that passes without it.
 
 use std::panic::catch_unwind;
 
