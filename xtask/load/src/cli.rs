@@ -12,14 +12,12 @@ use blockraft_history::recorded_client;
 use blockraft_history::report::Event;
 use blockraft_history::workload::{self, WorkloadOptions};
 use blockraft_load::car::Leaves;
-use blockraft_load::crowd::Manner;
 use blockraft_load::kind::Kind;
 use blockraft_load::line::LineOptions;
 use blockraft_load::measure::{LoadOptions, Preparation};
-use blockraft_load::pins::PinOptions;
 use blockraft_load::relay::{Relay, Route};
 use blockraft_load::target::Target;
-use blockraft_load::{car, crowd, damage, dataset, floors, measure, pins, turnover, uploads};
+use blockraft_load::{car, damage, dataset, measure, uploads};
 use clap::{Args, Parser, Subcommand};
 
 /// Drive a blockraft cluster, record its answers, and judge them.
@@ -50,25 +48,9 @@ enum Command {
         #[arg(long)]
         history: PathBuf,
     },
-    /// Put blocks as fast as possible
-    Writes {
-        #[command(flatten)]
-        whom: Whom,
-        #[command(flatten)]
-        load: LoadArguments,
-        /// Make and hash new blocks of up to this total size before the clock starts; at most 150,000 blocks
-        #[arg(long, default_value_t = 0)]
-        premade_bytes: u64,
-        /// Put 32 short blocks through each connection before the clock starts
-        #[arg(long)]
-        warm_up: bool,
-    },
     /// Measure one kind of operation; all except puts begin by putting up to 64 MiB
     Measure {
         kind: Kind,
-        /// Get blocks over HTTP from these gateways of the cluster
-        #[arg(long = "gateway", value_name = "ADDRESS", conflicts_with_all = ["etcd", "members", "stores"])]
-        gateways: Vec<SocketAddr>,
         #[command(flatten)]
         whom: Whom,
         #[command(flatten)]
@@ -79,13 +61,6 @@ enum Command {
         /// Put 32 short blocks through each connection before the clock starts
         #[arg(long)]
         warm_up: bool,
-    },
-    /// Put new blocks, and count the blocks that the cluster removes meanwhile
-    Turnover {
-        #[command(flatten)]
-        cluster: Cluster,
-        #[command(flatten)]
-        load: LoadArguments,
     },
     /// Write a CAR file, and print the CIDs of the root and of a leaf
     Car {
@@ -111,22 +86,6 @@ enum Command {
         #[command(flatten)]
         load: LoadArguments,
     },
-    /// Set many pins, and time look-ups over HTTP
-    Pins {
-        #[command(flatten)]
-        cluster: Cluster,
-        #[command(flatten)]
-        options: PinOptions,
-    },
-    /// Occupy the HTTP server of a node on loopback, until killed
-    #[command(hide = true)]
-    Crowd {
-        manner: Manner,
-        #[arg(long)]
-        address: SocketAddr,
-        #[arg(long)]
-        connections: u32,
-    },
     /// Remove a record of a pinned block from the catalog of a stopped node
     #[command(hide = true)]
     DamageCatalog {
@@ -134,14 +93,6 @@ enum Command {
         /// The bytes of the block's multihash, in decimal
         #[arg(required = true)]
         multihash: Vec<u8>,
-    },
-    /// Measure the limits of the machine without a cluster
-    Floors {
-        /// A folder for temporary files
-        #[arg(long)]
-        dir: PathBuf,
-        #[arg(long, default_value_t = 2)]
-        seconds: u64,
     },
     /// Forward datagrams on loopback as a slow or lossy line would, until killed
     #[command(hide = true)]
@@ -248,20 +199,9 @@ impl Cli {
                 let options = WorkloadOptions { seed, clients, time, fresh_bytes_max, history };
                 workload::run(recorded_client::load(&cluster.dir)?, options).await
             }
-            Command::Writes { whom, load, premade_bytes, warm_up } => {
+            Command::Measure { kind, whom, load, premade_bytes, warm_up } => {
                 let preparation = Preparation { premade_bytes, warms_up: warm_up };
-                measure::run_prepared(whom.target()?, Kind::Put, load.options(), preparation).await
-            }
-            Command::Measure { kind, gateways, whom, load, premade_bytes, warm_up } => {
-                let target = match whom.target()? {
-                    Target::Cluster(config) if !gateways.is_empty() => Target::Gateways(config, gateways),
-                    target => target,
-                };
-                let preparation = Preparation { premade_bytes, warms_up: warm_up };
-                measure::run_prepared(target, kind, load.options(), preparation).await
-            }
-            Command::Turnover { cluster, load } => {
-                turnover::run(recorded_client::load(&cluster.dir)?, load.options()).await
+                measure::run(whom.target()?, kind, load.options(), preparation).await
             }
             Command::Car { file, leaves } => {
                 let file = File::create(&file).with_context(|| format!("can't create {}", file.display()))?;
@@ -276,10 +216,7 @@ impl Cli {
                 Ok(writeln!(io::stdout(), "{root}")?)
             }
             Command::Uploads { api, command, load } => uploads::run(api, &command, load.options()).await,
-            Command::Pins { cluster, options } => pins::run(recorded_client::load(&cluster.dir)?, options).await,
-            Command::Crowd { manner, address, connections } => crowd::run(address, manner, connections).await,
             Command::DamageCatalog { catalog, multihash } => damage::remove_share(&catalog, &multihash),
-            Command::Floors { dir, seconds } => floors::run(&dir, Duration::from_secs(seconds)).await,
             Command::Relay { routes, line } => {
                 let relay = Relay::open(&routes, line.options())?;
                 Event::Started { bytes: 0 }.tell();

@@ -1,11 +1,10 @@
-//! A client for a node's gateway and RPC, over HTTP/1.1.
+//! A client for a node's RPC, over HTTP/1.1.
 
 use std::net::SocketAddr;
 
-use anyhow::{Context, Result, ensure};
-use blockraft_blocks::{Block, Cid, Codec, Multihash};
+use anyhow::{Result, ensure};
 use bytes::Bytes;
-use http::{Request, StatusCode};
+use http::Request;
 use http_body_util::{BodyExt, Full};
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::client::legacy::{Client, ResponseFuture};
@@ -13,7 +12,7 @@ use hyper_util::rt::TokioExecutor;
 
 /// A client for a single address.
 #[derive(Clone, Debug)]
-pub struct HttpClient {
+pub(crate) struct HttpClient {
     client: Client<HttpConnector, Full<Bytes>>,
     address: SocketAddr,
 }
@@ -26,25 +25,10 @@ impl HttpClient {
         Self { client: Client::builder(TokioExecutor::new()).build(connector), address }
     }
 
-    /// Calls a command of the RPC. The body is a [`form`], or empty.
+    /// Calls a command of the RPC. The body is a [`form`].
     fn post(&self, command: &str, body: Vec<u8>) -> Result<ResponseFuture> {
-        let request = Request::post(format!("http://{}/api/v0/{command}", self.address));
-        let request = if body.is_empty() { request } else { request.header("content-type", FORM) };
+        let request = Request::post(format!("http://{}/api/v0/{command}", self.address)).header("content-type", FORM);
         Ok(self.client.request(request.body(body.into())?))
-    }
-
-    /// Gets a block from the gateway, and hashes the bytes as the native client does.
-    pub(crate) async fn block(&self, multihash: Multihash) -> Result<Option<Block>> {
-        let url = format!("http://{}/ipfs/{}?format=raw", self.address, Cid::v1(Codec::RAW, multihash));
-        let request = Request::get(url).body(Full::default())?;
-        let answer = self.client.request(request).await?;
-        let status = answer.status();
-        let bytes = answer.into_body().collect().await?.to_bytes();
-        if status == StatusCode::NOT_FOUND {
-            return Ok(None);
-        }
-        ensure!(status.is_success(), "the gateway answered {status}");
-        Ok(Some(Block::verify(multihash, bytes)?))
     }
 
     /// Sends a file to a command of the RPC that answers with a size.
@@ -52,19 +36,6 @@ impl HttpClient {
         let answer = self.post(command, form([("f", content)]))?.await?.into_body().collect().await?.to_bytes();
         let text = String::from_utf8_lossy(&answer);
         ensure!(text.contains(r#""Size":"#), "{command} was answered with {text}");
-        Ok(())
-    }
-
-    /// Calls a command of the RPC, and returns once `count` lines have arrived.
-    pub(crate) async fn lines(&self, command: &str, count: usize) -> Result<()> {
-        let answer = self.post(command, Vec::new())?.await?;
-        ensure!(answer.status().is_success(), "{command} was answered with {}", answer.status());
-        let mut body = answer.into_body();
-        let mut lines = 0;
-        while lines < count {
-            let frame = body.frame().await.with_context(|| format!("{command} gave {lines} of {count} lines"))??;
-            lines += frame.data_ref().map_or(0, |data| data.iter().filter(|byte| **byte == b'\n').count());
-        }
         Ok(())
     }
 }

@@ -9,19 +9,15 @@
 //! - [`relay`] sits between a cluster and its clients, and turns loopback into a slow or lossy [`line`](mod@line).
 
 pub mod car;
-pub mod crowd;
 pub mod damage;
 pub mod dataset;
 pub mod etcd;
-pub mod floors;
 pub mod framed;
-pub mod http_client;
+mod http_client;
 pub mod kind;
 pub mod line;
 pub mod measure;
-pub mod pins;
 mod protobuf;
 pub mod relay;
 pub mod target;
-pub mod turnover;
 pub mod uploads;

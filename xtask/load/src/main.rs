@@ -10,7 +10,7 @@ use clap::Parser;
 
 use crate::cli::Cli;
 
-/// The allocator of `blockraft`, so that the measured limits of the machine are comparable to a node.
+/// The allocator of `blockraft`, so that the clients perform like those of the program.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

@@ -34,6 +34,18 @@ pub struct LoadOptions {
     pub bytes_max: u64,
 }
 
+/// The work before the clock starts.
+#[derive(Clone, Copy, Debug)]
+pub struct Preparation {
+    /// The total size of the new blocks that are made and hashed in advance.
+    ///
+    /// At most 150,000 blocks are premade; further blocks are made during the run. Premade blocks overlap, so a server
+    /// that compresses across blocks has an advantage.
+    pub premade_bytes: u64,
+    /// Whether each connection first puts a few short blocks.
+    pub warms_up: bool,
+}
+
 /// Repeats an operation until the time or the bytes are used up, and reports gaps, throughput and latencies.
 ///
 /// Gaps are reported as they end, throughput and latencies at the end. Blocks that the operations need are put before,
@@ -41,40 +53,7 @@ pub struct LoadOptions {
 ///
 /// # Errors
 /// No member can be reached at the start, or the needed blocks can't be put.
-pub async fn run(target: impl Into<Target>, kind: Kind, options: LoadOptions) -> Result<()> {
-    run_premade(target, kind, options, 0).await
-}
-
-/// As [`run`], but makes and hashes new blocks of up to `premade_bytes` before the clock starts.
-///
-/// At most 150,000 blocks are premade; further blocks are made during the run. Premade blocks overlap, so a server that
-/// compresses across blocks has an advantage.
-///
-/// # Errors
-/// As [`run`].
-pub async fn run_premade(
-    target: impl Into<Target>,
-    kind: Kind,
-    options: LoadOptions,
-    premade_bytes: u64,
-) -> Result<()> {
-    run_prepared(target.into(), kind, options, Preparation { premade_bytes, warms_up: false }).await
-}
-
-/// The work before the clock starts.
-#[derive(Clone, Copy, Debug)]
-pub struct Preparation {
-    /// As for [`run_premade`].
-    pub premade_bytes: u64,
-    /// Whether each connection first puts a few short blocks.
-    pub warms_up: bool,
-}
-
-/// As [`run`], after the preparation.
-///
-/// # Errors
-/// As [`run`].
-pub async fn run_prepared(
+pub async fn run(
     target: Target,
     kind: Kind,
     options: LoadOptions,

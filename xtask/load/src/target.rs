@@ -9,7 +9,6 @@ use futures::future::try_join_all;
 
 use crate::etcd::Etcd;
 use crate::framed::Framed;
-use crate::http_client::HttpClient;
 
 /// A system that accepts puts.
 #[derive(Clone, Debug)]
@@ -18,8 +17,6 @@ pub enum Target {
     Cluster(Box<ClientConfig>),
     /// An etcd, with the client addresses of its members.
     Etcd(Vec<SocketAddr>),
-    /// A cluster, with the addresses of the gateways that answer gets.
-    Gateways(Box<ClientConfig>, Vec<SocketAddr>),
     /// A replicated block store, with the addresses where its members serve [`Framed`] clients.
     Members(Vec<SocketAddr>),
     /// Stores without replication that serve [`Framed`] clients. Each put goes to all of them.
@@ -33,16 +30,8 @@ pub enum Connection {
     Cluster(Client),
     /// To a member of an etcd.
     Etcd(Etcd),
-    /// To a node for writes, and to a gateway for gets.
-    Gateway(Client, Box<HttpClient>),
     /// To servers that all receive each put. The first one serves the gets.
     Framed(Vec<Framed>),
-}
-
-impl From<ClientConfig> for Target {
-    fn from(config: ClientConfig) -> Self {
-        Self::Cluster(Box::new(config))
-    }
 }
 
 impl Target {
@@ -59,11 +48,6 @@ impl Target {
                 // The preference only spreads the connections evenly. Otherwise the client is as users get it.
                 client.route_small_writes_to_leader(true);
                 Ok(Connection::Cluster(client))
-            }
-            Self::Gateways(config, gateways) => {
-                let gateway = gateways.get(number % gateways.len().max(1)).context("no gateway is named")?;
-                let client = Client::connect(ClientConfig::clone(config)).await?;
-                Ok(Connection::Gateway(client, Box::new(HttpClient::new(*gateway))))
             }
             Self::Etcd(members) => {
                 let member = members.get(number % members.len().max(1)).context("an etcd has at least one member")?;
@@ -88,7 +72,7 @@ impl Connection {
     /// The put was refused, or the answer was lost.
     pub async fn put(&self, block: Block) -> Result<()> {
         match self {
-            Self::Cluster(client) | Self::Gateway(client, _) => client.put(block).await.map(drop).map_err(Into::into),
+            Self::Cluster(client) => client.put(block).await.map(drop).map_err(Into::into),
             Self::Etcd(etcd) => etcd.put(&block).await,
             Self::Framed(servers) => try_join_all(servers.iter().map(|server| server.put(&block))).await.map(drop),
         }
@@ -101,7 +85,6 @@ impl Connection {
     pub async fn get(&self, multihash: Multihash) -> Result<Option<Block>> {
         match self {
             Self::Cluster(client) => Ok(client.get(multihash, Consistency::default()).await?),
-            Self::Gateway(_, gateway) => gateway.block(multihash).await,
             Self::Etcd(etcd) => {
                 let bytes = etcd.get(&multihash).await?;
                 bytes.map(|bytes| Block::verify(multihash, bytes).map_err(Into::into)).transpose()
@@ -119,9 +102,7 @@ impl Connection {
     /// The delete was refused, or the answer was lost.
     pub async fn delete(&self, multihash: Multihash) -> Result<bool> {
         match self {
-            Self::Cluster(client) | Self::Gateway(client, _) => {
-                Ok(client.delete(multihash).await? == DeleteOutcome::Deleted)
-            }
+            Self::Cluster(client) => Ok(client.delete(multihash).await? == DeleteOutcome::Deleted),
             Self::Etcd(etcd) => etcd.delete(&multihash).await,
             Self::Framed(_) => bail!("the framed protocol has no deletes"),
         }
@@ -130,7 +111,7 @@ impl Connection {
     /// Closes the connection.
     pub async fn close(self) {
         match self {
-            Self::Cluster(client) | Self::Gateway(client, _) => client.close().await,
+            Self::Cluster(client) => client.close().await,
             Self::Etcd(etcd) => drop(etcd),
             Self::Framed(servers) => drop(servers),
         }

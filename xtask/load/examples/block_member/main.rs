@@ -1,5 +1,4 @@
-//! A member of a replicated block store, or a store without Raft, for the parts `block-store` and `raft-node` of
-//! `cargo xtask bench`.
+//! A member of a replicated block store, or a store without Raft, for `cargo xtask bench --only block-store`.
 //!
 //! It serves puts and gets with [`blockraft_load::framed`]. Like a user's program, it has the default settings and the
 //! system's allocator. It responds to each line of its input with a line:
@@ -8,16 +7,14 @@
 //! |---|---|
 //! | `ping` | nothing |
 //! | `check` | the number and the bytes of the puts that it acknowledged, after reading each of them back |
-//! | `count` | the number of replicated blocks, once its store has them all; or the number of keys |
+//! | `count` | the number of replicated blocks, once its store has them all |
 //! | `leads` | whether it is the leader |
 //! | `snapshot` | nothing, once the log can be compacted |
 //! | `add ID ADDRESS` | nothing, once the new member has all blocks and votes |
-//! | `load CLIENTS VALUE_BYTES SECONDS` | with `--store key-value`, the number and the rate of the writes of its built-in clients |
 //!
 //! A store without Raft knows only the first two. The subcommand `large-commands` runs a whole group in one process instead.
 #![expect(clippy::print_stdout, reason = "the responses are the output")]
 
-mod key_value;
 mod large_commands;
 mod raft;
 mod system;
@@ -87,7 +84,6 @@ async fn serve(options: Options) -> Result<()> {
             (request, System::CidBlocks(node)) => raft::operate(node, request).await?,
             (request, System::CidSegments(node)) => raft::operate(node, request).await?,
             (request, System::Blocks(node)) => raft::operate(node, request).await?,
-            (request, System::KeyValue(node)) => key_value::respond(node, request).await?,
             (request, _) => bail!("`{request}` needs Raft"),
         };
         println!("{response}");

@@ -18,7 +18,6 @@ use clap::{Args, ValueEnum};
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
 
-use crate::key_value::KeyValue;
 use crate::raft::Log;
 
 #[derive(Args)]
@@ -47,15 +46,12 @@ enum Store {
     Segments,
     /// The segment store, which `CidBlocks` replicates
     CidSegments,
-    /// A map in memory, which only the request `load` writes to
-    KeyValue,
 }
 
 pub(crate) enum System {
     CidBlocks(RaftNode<CidBlocks<Flatfs>>),
     CidSegments(RaftNode<CidBlocks<ByMultihash>>),
     Blocks(RaftNode<Blocks>),
-    KeyValue(RaftNode<KeyValue>),
     Flatfs(Flatfs, mpsc::Sender<Put>),
     Segments(SegmentStore),
 }
@@ -79,10 +75,6 @@ impl System {
                 let store = ByMultihash::new(Arc::new(segments()?)).with_label_file(path.join("OWNER"));
                 Self::CidSegments(replicate(CidBlocks::on_disk(store, list()?)?, log, &options).await?)
             }
-            (Store::KeyValue, log) => {
-                let log = log.context("--store key-value needs --log")?;
-                Self::KeyValue(replicate(KeyValue::default(), log, &options).await?)
-            }
             (Store::Flatfs, None) => {
                 let (store, (sender, puts)) = (Flatfs::open(&path)?, mpsc::channel(BATCH_BLOCKS_MAX));
                 let (written, runtime) = (store.clone(), Handle::current());
@@ -105,7 +97,6 @@ impl System {
             Self::Blocks(node) => {
                 node.append_entry(Command::Put(Block::verify(multihash, bytes)?)).await?;
             }
-            Self::KeyValue(_) => bail!(NO_BLOCKS),
             Self::Flatfs(_, puts) => {
                 let block = (raw_cid(multihash)?, Block::verify(multihash, bytes)?.into_bytes());
                 let (sender, flushed) = oneshot::channel();
@@ -125,7 +116,6 @@ impl System {
             Self::CidBlocks(node) => return Ok(node.get(&raw_cid(multihash)?).await?),
             Self::CidSegments(node) => return Ok(node.get(&raw_cid(multihash)?).await?),
             Self::Blocks(node) => node.read(|blocks| blocks.fetch(multihash)).await?.await?,
-            Self::KeyValue(_) => bail!(NO_BLOCKS),
             Self::Flatfs(store, _) => {
                 let bytes = store.get(&raw_cid(multihash)?).await.map_err(|error| anyhow!(error))?;
                 bytes.map(|bytes| Block::verify(multihash, bytes)).transpose()?
@@ -170,5 +160,3 @@ fn raw_cid(multihash: Multihash) -> Result<Cid> {
 const RAW_CID_PREFIX: &[u8] = &[0x01, 0x55];
 
 const BATCH_BLOCKS_MAX: usize = 1_024;
-
-const NO_BLOCKS: &str = "the key-value map stores no blocks";
