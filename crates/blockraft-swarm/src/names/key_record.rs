@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::names::binding::references_by_id;
 
-/// The order of the fields is part of the format. `swarm/key_exchange.rs` in `blockraft-node` reads it too.
+/// The order of the fields is part of the format. `node/swarm.rs` in `blockraft-node` reads it too.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct KeyRecord {
     /// The key's name, or its last name before the deletion.

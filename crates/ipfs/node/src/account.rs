@@ -19,13 +19,13 @@ use tokio::time::sleep;
 
 use crate::answer::Written;
 use crate::charge_error::ChargeError;
-use crate::gc::owner_garbage::{SHARED_GARBAGE_BYTES, WasteLevel};
 use crate::node::Node;
+use crate::node::blocks::foreign_outcome;
+use crate::node::gc::{SHARED_GARBAGE_BYTES, WasteLevel};
 use crate::pins::references::ReferenceError;
 use crate::read::read_error::ReadError;
 use crate::runtime;
 use crate::token::{Token, TokenName};
-use crate::write::once::foreign_outcome;
 
 /// The account of a call. Bytes that were charged and not used are given back when the account is dropped.
 #[derive(Debug)]

@@ -5,7 +5,7 @@ use blockraft_input::size::human;
 use blockraft_node_core::member::write_error::WriteError;
 use thiserror::Error;
 
-use crate::gc::owner_garbage::{DELAYED_QUOTAS_MAX, WASTE_QUOTAS_MAX};
+use crate::node::gc::{DELAYED_QUOTAS_MAX, WASTE_QUOTAS_MAX};
 use crate::read::read_error::ReadError;
 
 /// The reason why bytes were neither charged nor stored.

@@ -6,8 +6,5 @@ pub(crate) mod cache;
 mod counted;
 pub(crate) mod fence;
 pub(crate) mod host;
-mod last_point;
 mod pacing;
-mod serving;
-mod status;
 pub(crate) mod stop_notice;

@@ -1,4 +1,3 @@
 //! The node's part of a backup.
 
 pub(crate) mod open;
-mod requests;

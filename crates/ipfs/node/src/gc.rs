@@ -4,7 +4,6 @@ pub(crate) mod collection;
 pub(crate) mod collection_policy;
 pub(crate) mod import;
 pub(crate) mod import_watch;
-pub(crate) mod owner_garbage;
 pub(crate) mod pause;
 pub(crate) mod renewals;
 pub(crate) mod scoped_import;

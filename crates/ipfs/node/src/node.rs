@@ -1,30 +1,44 @@
-//! A running node: the API for its owner and its clients.
+//! A running node: its lifecycle and status, and the cluster's version, time and settings.
+//!
+//! The other methods of [`Node`] are in the submodules, by subject.
+
+mod backup;
+pub(crate) mod blocks;
+pub(crate) mod gc;
+pub(crate) mod health;
+mod integrity;
+mod members;
+mod mfs;
+mod owners;
+mod pins;
+pub(crate) mod references;
+mod swarm;
+mod tiering;
 
 use core::fmt;
-use core::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use core::sync::atomic::{AtomicBool, AtomicU64};
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_blocks::{Block, BlockLimits, BlockStore, Multihash};
-use blockraft_catalog::{AnyCommand, CatalogReader, Command, Table};
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_blocks::{BlockStore, Multihash};
+use blockraft_catalog::{AsOf, CatalogReader, ClusterVersion, Table};
 use blockraft_driver::high_water::HighWaterMarks;
 use blockraft_driver::status::RoleStatus;
 use blockraft_driver::{RaftStats, StopReason};
 use blockraft_files::MemoryBudget;
 use blockraft_node_core::member::config::Identity;
 use blockraft_node_core::member::consistency::Consistency;
+use blockraft_node_core::member::freshness::Moment;
 use blockraft_node_core::member::inline_pending::InlinePending;
-use blockraft_node_core::member::write_course::Done;
 use blockraft_node_core::member::write_error::WriteError;
 use blockraft_peers::{HeardStarts, RollbackGuard};
-use blockraft_protocol::client::PutTimes;
+use blockraft_protocol::client::{ClusterTime, SettingStatus};
 use blockraft_transport::{CertificateEnds, Transport};
-use blockraft_types::{NodeId, SessionId, Term, Turn};
-use futures::StreamExt;
-use futures::stream;
+use blockraft_types::{LogIndex, NodeId, Term};
 use tokio::sync::{OnceCell, Semaphore, watch};
+use tokio::time::timeout;
 
-use crate::answer::{Answer, Count, ListPage, Written};
 use crate::audit::reading::Readings;
 use crate::driver::{NodeDriver, NodeRequests};
 use crate::dump::open::OpenDumps;
@@ -33,18 +47,19 @@ use crate::gc::import_watch::Leases;
 use crate::peers::cluster_health::ClusterHealth;
 use crate::peers::reports::ReportMail;
 use crate::plane::block_writes::{close_at_stop, write_at_stop};
-use crate::read::batch::ReadBatch;
 use crate::read::read_error::ReadError;
-use crate::read::reader::Reader;
+use crate::read::reader::{Reader, storage};
+use crate::runtime;
 use crate::scrub::copies::Copies;
+use crate::settings_gate::{SETTINGS, SettingsReferences};
 use crate::status::Status;
 use crate::swarm::attachment::Attachment;
+use crate::swarm::config::Sharing;
 use crate::tasks::{TaskWatch, Tasks};
 use crate::write::put_timer::PutTimer;
 use crate::write::register::OwnSession;
 use crate::write::verifier::Verifier;
 use crate::write::writer::Writer;
-use crate::write::writer::put_group::SIDE_BY_SIDE_MAX;
 
 /// A handle to a running node.
 ///
@@ -110,226 +125,6 @@ impl Node {
         &self.shared.memory_budget
     }
 
-    /// Puts a block: resolves when bytes and entry are durable on a quorum and the block is visible here or at the
-    /// leader.
-    ///
-    /// If the block is visible already and its copy here is whole, the put costs a read index and a read. If the copy
-    /// isn't whole, the bytes are written anew, here and wherever they are missing.
-    ///
-    /// Waits while too much is being put. Retries only if the command was certainly not proposed. Dropping the future
-    /// leaves the outcome open: the put may happen or not, and staged bytes are reclaimed unless an entry names them.
-    ///
-    /// # Errors
-    /// See [`WriteError`], which says whether the put may be repeated.
-    #[doc(alias = "append_entry")]
-    pub async fn put(&self, block: Block) -> Result<Written, WriteError> {
-        let written = self.shared.writer.put(&self.shared.reader, None, block).await?;
-        self.shared.reader.freshness.returned(written.position);
-        Ok(written)
-    }
-
-    /// The verifier for bytes from clients: it hashes the blocks of concurrent requests together.
-    #[must_use]
-    pub fn verifier(&self) -> &Verifier {
-        &self.shared.verifier
-    }
-
-    /// Puts blocks concurrently, with separate results in the order given.
-    pub async fn put_many(&self, blocks: Vec<Block>) -> Vec<Result<Written, WriteError>> {
-        self.put_all(None, blocks).await
-    }
-
-    async fn put_all(&self, turn: Option<Turn>, blocks: Vec<Block>) -> Vec<Result<Written, WriteError>> {
-        self.shared.writer.recent_leaves.note(&blocks);
-        let results = self.shared.writer.put_many(&self.shared.reader, turn, blocks).await;
-        results.iter().flatten().for_each(|written| self.shared.reader.freshness.returned(written.position));
-        results
-    }
-
-    /// Opens a session through the log: its commands are carried out once, however often and through whichever nodes
-    /// they are sent.
-    ///
-    /// [`Turns`](blockraft_types::Turns) numbers the commands. A [`Session`](crate::Session) does so by itself, and
-    /// repeats commands whose outcome is unknown.
-    ///
-    /// A cluster keeps 4,096 sessions. Opening another one expires the least recently used session. Dropping the future
-    /// may leave an unused session.
-    ///
-    /// # Errors
-    /// See [`WriteError`]. The call may be repeated after any error.
-    pub async fn open_session(&self) -> Result<SessionId, WriteError> {
-        let (written, session) = self.shared.writer.open_session().await?;
-        self.shared.reader.freshness.returned(written.position);
-        Ok(session)
-    }
-
-    /// Carries out a command without session or payload, and returns its number within the entry.
-    pub(crate) async fn command(&self, command: Command) -> Result<(Written, u32), WriteError> {
-        let (written, number) = self.shared.writer.command(command).await?;
-        self.shared.reader.freshness.returned(written.position);
-        Ok((written, number))
-    }
-
-    /// Writes any command that has no payload, for the simulator.
-    #[doc(hidden)]
-    pub async fn submit(&self, turn: Option<Turn>, command: AnyCommand) -> Result<Done, WriteError> {
-        let done = self.shared.writer.run_in(turn, command).await?;
-        self.shared.reader.freshness.returned(done.settled.position);
-        Ok(done)
-    }
-
-    /// Puts a block as the command `turn` of a session.
-    ///
-    /// The command always goes through the log, so that every replica records its execution. If the block is visible
-    /// and whole here, the bytes aren't sent.
-    ///
-    /// While the outcome is unknown, the command is repeated, until the time is over. A repetition with the same turn,
-    /// here or at another node, returns the outcome of the first execution. Dropping the future leaves the outcome open
-    /// until then.
-    ///
-    /// # Errors
-    /// See [`WriteError`]. After [`Unknown`](WriteError::Unknown) the call may be repeated with the same turn.
-    pub async fn put_in(&self, turn: Turn, block: Block) -> Result<Written, WriteError> {
-        let written = self.shared.writer.put(&self.shared.reader, Some(turn), block).await?;
-        self.shared.reader.freshness.returned(written.position);
-        Ok(written)
-    }
-
-    /// Puts blocks concurrently as commands of a session: the first in `turn`, the others in the turns behind.
-    pub async fn put_many_in(&self, turn: Turn, blocks: Vec<Block>) -> Vec<Result<Written, WriteError>> {
-        self.put_all(Some(turn), blocks).await
-    }
-
-    /// The block, or `None` if absent at the requested consistency.
-    ///
-    /// The bytes always hash to the multihash.
-    ///
-    /// # Errors
-    /// See [`ReadError`]; no error ever means that the block is absent.
-    pub async fn get(
-        &self,
-        multihash: Multihash,
-        consistency: Consistency,
-    ) -> Result<Answer<Option<Block>>, ReadError> {
-        self.shared.gets.fetch_add(1, Ordering::Relaxed);
-        self.shared.reader.get(multihash, consistency).await
-    }
-
-    /// Gets blocks concurrently, in the order asked.
-    ///
-    /// The presence of all blocks is as of one moment, and costs at most one read index. A present but unreadable block
-    /// has an error of its own.
-    ///
-    /// # Errors
-    /// As [`get`](Self::get).
-    pub async fn get_many(
-        &self,
-        multihashes: Vec<Multihash>,
-        consistency: Consistency,
-    ) -> Result<Answer<Vec<Result<Option<Block>, ReadError>>>, ReadError> {
-        let batch = self.batch(multihashes.clone(), consistency).await?;
-        let read = batch.read_all().await;
-        let Answer { value: present, position } = batch.finish().await?;
-        let value = multihashes.into_iter().zip(read).zip(present).map(|((multihash, read), is_present)| match read {
-            _ if !is_present => Ok(None),
-            Ok(None) => Err(ReadError::NoCopy { multihash }),
-            read => read,
-        });
-        Ok(Answer { value: value.collect(), position })
-    }
-
-    /// Looks up several blocks at once; the caller reads their bytes as memory allows.
-    ///
-    /// See [`ReadBatch`].
-    ///
-    /// # Errors
-    /// As [`get`](Self::get).
-    pub async fn batch(&self, multihashes: Vec<Multihash>, consistency: Consistency) -> Result<ReadBatch, ReadError> {
-        self.shared.gets.fetch_add(multihashes.len() as u64, Ordering::Relaxed);
-        ReadBatch::begin(self.shared.reader.clone(), multihashes, consistency).await
-    }
-
-    /// Whether this node lists all the blocks, and its store has a copy of each with the right checksum.
-    ///
-    /// Reads the copies, but takes no read index: only a [batch](Self::batch) tells whether the blocks are present.
-    /// False proves no damage: a block may not be stored yet, the store may keep no checksums, or too many checks may be
-    /// under way.
-    pub async fn has_intact_copies(&self, multihashes: &[Multihash]) -> bool {
-        self.shared.reader.has_intact_copies(multihashes).await
-    }
-
-    /// Deletes a block: afterwards only `Local` reads may still find the block, and others as
-    /// [`Consistency::Confirmed`] allows.
-    ///
-    /// The bytes are reclaimed when the log no longer needs them. The content of a reference is never deleted, so in a
-    /// cluster with references, the call waits while an incomplete pin may need the block.
-    ///
-    /// # Errors
-    /// As [`put`](Self::put). Dropping the future leaves the outcome open.
-    #[doc(alias = "append_entry")]
-    pub async fn delete(&self, multihash: Multihash) -> Result<Written, WriteError> {
-        self.prepare_deletion(&[multihash]).await?;
-        self.delete_prepared(None, multihash).await
-    }
-
-    /// Deletes blocks concurrently, with separate results in the order given.
-    pub async fn delete_many(&self, multihashes: Vec<Multihash>) -> Vec<Result<Written, WriteError>> {
-        if let Err(error) = self.prepare_deletion(&multihashes).await {
-            return vec![Err(error); multihashes.len()];
-        }
-        let delete = |multihash| self.delete_prepared(None, multihash);
-        stream::iter(multihashes).map(delete).buffered(SIDE_BY_SIDE_MAX).collect().await
-    }
-
-    /// Deletes a block as the command `turn` of a session.
-    ///
-    /// # Errors
-    /// As [`put_in`](Self::put_in).
-    pub async fn delete_in(&self, turn: Turn, multihash: Multihash) -> Result<Written, WriteError> {
-        self.prepare_deletion(&[multihash]).await?;
-        self.delete_prepared(Some(turn), multihash).await
-    }
-
-    /// Deletes blocks concurrently as commands of a session, numbered like [`put_many_in`](Self::put_many_in).
-    pub async fn delete_many_in(&self, turn: Turn, multihashes: Vec<Multihash>) -> Vec<Result<Written, WriteError>> {
-        if let Err(error) = self.prepare_deletion(&multihashes).await {
-            return vec![Err(error); multihashes.len()];
-        }
-        let delete = |(number, multihash)| self.delete_prepared(Some(turn.plus(number)), multihash);
-        stream::iter((0..).zip(multihashes)).map(delete).buffered(SIDE_BY_SIDE_MAX).collect().await
-    }
-
-    /// Deletes a block after [`prepare_deletion`](Self::prepare_deletion), which a batch needs only once.
-    async fn delete_prepared(&self, turn: Option<Turn>, multihash: Multihash) -> Result<Written, WriteError> {
-        let written = self.shared.writer.delete(turn, multihash).await?;
-        self.shared.reader.freshness.returned(written.position);
-        Ok(written)
-    }
-
-    /// A page of at most `limit` (1 to 1,000) visible blocks after `after`, in the order of multihashes.
-    ///
-    /// Successive pages contain every block exactly once that is present throughout; together they are no snapshot.
-    /// Carry the position of a page into the next call.
-    ///
-    /// # Errors
-    /// As [`get`](Self::get).
-    pub async fn list(
-        &self,
-        after: Option<Multihash>,
-        limit: usize,
-        consistency: Consistency,
-    ) -> Result<Answer<ListPage>, ReadError> {
-        self.shared.reader.list(after, limit, consistency).await
-    }
-
-    /// How many blocks are visible, and their bytes, as of the answer's position.
-    ///
-    /// # Errors
-    /// As [`get`](Self::get).
-    pub async fn count(&self, consistency: Consistency) -> Result<Answer<Count>, ReadError> {
-        self.shared.reader.count(consistency).await
-    }
-
     /// The node's state, at most a few ticks old.
     #[must_use]
     pub fn status(&self) -> Status {
@@ -340,42 +135,6 @@ impl Node {
             exchange: self.shared.exchange.borrow().clone(),
             peers: self.shared.transport.peers(),
         }
-    }
-
-    /// Times of the stages of client puts at this node since the start.
-    ///
-    /// `put` is a whole put. `room` is the wait while too much was being put. `copies` ends when a majority has the
-    /// bytes on disk (not for inlined blocks), `entry` when a majority has the log entry on disk and this node has
-    /// applied it.
-    /// `block_write` and `log_write` are the node's own synced writes, for puts through any node.
-    #[must_use]
-    pub fn put_times(&self) -> PutTimes {
-        self.shared.put_timer.times()
-    }
-
-    /// Sets whether blocks of 513 bytes to 4 KiB ride in the log even while 48 or more writes are under way through this node.
-    ///
-    /// Off by default. An inlined block is written three times instead of once, but blocks of about 1 KiB are put faster that
-    /// way. `NodeLimits::inline_bytes_max` limits the length in any case.
-    pub fn set_inline_under_load(&self, is_on: bool) {
-        self.shared.writer.inlining.keep_short(is_on);
-    }
-
-    /// About how many bytes of any blocks the peers have received from this node; only growth has a meaning.
-    ///
-    /// `None` unless a put of one of these blocks still waits for transfers to peers after the time of a request.
-    #[must_use]
-    pub fn put_progress(&self, multihashes: &[Multihash]) -> Option<u64> {
-        let transport = &self.shared.transport;
-        self.shared.writer.late_puts.has_any(multihashes).then(|| {
-            transport.peers().iter().map(|peer| transport.bulk_bytes_delivered(peer.node)).fold(0, u64::saturating_add)
-        })
-    }
-
-    /// The number of blocks that callers asked this node for since the start, found or not.
-    #[must_use]
-    pub fn gets(&self) -> u64 {
-        self.shared.gets.load(Ordering::Relaxed)
     }
 
     /// The free bytes of the disk under the node's blocks; `None` if the store can't tell.
@@ -411,12 +170,6 @@ impl Node {
     #[must_use]
     pub fn heard_starts(&self) -> Arc<HeardStarts> {
         self.shared.rollback_guard.starts()
-    }
-
-    /// The length limit for blocks at this node.
-    #[must_use]
-    pub fn block_limits(&self) -> BlockLimits {
-        self.shared.writer.block_limits()
     }
 
     /// The leader, as far as this node knows.
@@ -532,8 +285,149 @@ impl Node {
     }
 }
 
+impl Node {
+    /// The version of the log commands and rules in use, as far as this node has applied the log.
+    #[must_use]
+    pub fn cluster_version(&self) -> ClusterVersion {
+        self.shared.reader.cluster_version()
+    }
+
+    /// Waits until this node has applied at least `version`. The leader raises the version as soon as it has a quorum.
+    ///
+    /// Writes wait by themselves. Call this method before a read whose result depends on the version.
+    ///
+    /// # Errors
+    /// [`WriteError::NotProposed`] after the request timeout. The call may be repeated after any error.
+    pub async fn require_version(&self, version: ClusterVersion) -> Result<(), WriteError> {
+        let applied = timeout(self.shared.request_timeout, self.shared.reader.await_version(version));
+        Box::pin(applied).await.map_err(|_| self.unwritten())?
+    }
+}
+
+// The cluster's time, and timeouts that follow the distance between its members.
+impl Node {
+    /// The median of the voters' clocks. Count [expiries](crate::PinSet::expiring) from it, because this machine's clock
+    /// may be wrong.
+    ///
+    /// Falls back to this machine's clock until the node has read the clocks of a majority.
+    #[must_use]
+    pub fn cluster_time(&self) -> ClusterTime {
+        self.shared.reader.clock.time()
+    }
+
+    /// The [cluster's time](Self::cluster_time), without the fallback.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn majority_time(&self) -> Option<ClusterTime> {
+        self.shared.reader.clock.majority_time()
+    }
+
+    /// Extends the timeout `base` by the round trips of a number of writes or linearizable reads, one after the other.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn adaptive_timeout(&self, base: Duration, requests: u32) -> Duration {
+        self.shared.requests.adaptive_timeout(base, requests * ROUND_TRIPS)
+    }
+}
+
+impl Node {
+    /// Waits until this node obeys the cluster's settings, as recent as a [confirmed](crate::Consistency::Confirmed) read.
+    ///
+    /// After three seconds without a leader, the last known settings will do. Call this before you give a block to a
+    /// stranger. A node without a server has no such settings, and returns at once. So does a node that has caught up
+    /// since its start, in a cluster that never had a setting.
+    ///
+    /// A large denylist is loaded in the background: its previous version and the appended rules apply meanwhile.
+    ///
+    /// # Errors
+    /// The node is behind, or is new and hasn't caught up.
+    pub async fn until_settings_hold(&self) -> Result<(), ReadError> {
+        let (gate, reader) = (&self.shared.settings, &self.shared.reader);
+        let Some(in_force) = *gate.in_force.borrow() else { return Ok(()) };
+        let deadline = reader.deadline();
+        if reader.freshness.proof(reader.now()).is_none() {
+            // At the clock's origin, a proof of any age is valid.
+            let has_caught_up = reader.freshness.proof(Moment(Duration::ZERO)).is_some();
+            if has_caught_up && self.has_no_settings()? {
+                return Ok(());
+            }
+            let mut is_alone = gate.is_alone.subscribe();
+            let alone = async {
+                runtime::ordered(is_alone.wait_for(|alone| *alone && self.current_leader().is_none())).await.is_ok()
+            };
+            tokio::select! {
+                biased;
+                true = alone => {}
+                applied = reader.apply_read_index(deadline) => applied?,
+            }
+        }
+        if reader.rows.state().position.index <= in_force {
+            return Ok(());
+        }
+        let changed = self.settings_references()?.changed;
+        if in_force < changed {
+            gate.is_awaited.notify_one();
+            let mut in_force = gate.in_force.subscribe();
+            let obeyed = runtime::ordered(in_force.wait_for(|index| Some(changed) <= *index));
+            if reader.disk_stall.wait(deadline, obeyed).await?.is_none() {
+                return Err(reader.not_confirmed("the cluster's settings aren't in force here yet"));
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether the latest value of a setting is in force here. `key` is the SHA2-256 hash of the setting's key.
+    #[doc(hidden)]
+    pub async fn setting_status(&self, key: Multihash) -> SettingStatus {
+        let Ok(found) = self.count(Consistency::Linearizable).await.and_then(|_| self.settings_references()) else {
+            return SettingStatus::Unconfirmed;
+        };
+        let progress = self.shared.settings.progress.lock();
+        match progress.as_ref() {
+            Some((read, _)) if *read < found.changed => SettingStatus::Loading,
+            Some((_, statuses)) => statuses.get(&key).copied().unwrap_or(SettingStatus::InForce),
+            None => SettingStatus::InForce,
+        }
+    }
+
+    /// The cluster's `swarm_share`, which a swarm has to prefer to that of its configuration.
+    #[must_use]
+    pub fn cluster_sharing(&self) -> Option<Sharing> {
+        *self.shared.settings.sharing.lock()
+    }
+
+    /// Whether the cluster setting `pin_expiry_paused` is on, according to this node's catalog.
+    ///
+    /// # Errors
+    /// The catalog can't be read.
+    pub async fn is_pin_expiry_paused(&self) -> Result<bool, ReadError> {
+        Ok(self.shared.reader.look_up(Consistency::Local, CatalogReader::is_expiry_paused).await?.value)
+    }
+
+    /// Remembers a yes until the next entry, since every served block asks.
+    fn has_no_settings(&self) -> Result<bool, ReadError> {
+        let (applied, none_as_of) = (self.shared.reader.rows.state().position.index, &self.shared.settings.none_as_of);
+        if Some(applied) <= *none_as_of.lock() {
+            return Ok(true);
+        }
+        let found = self.settings_references()?;
+        *none_as_of.lock() = found.all.is_empty().then_some(found.applied);
+        Ok(found.all.is_empty())
+    }
+
+    pub(crate) fn settings_references(&self) -> Result<SettingsReferences, ReadError> {
+        let page = self.shared.reader.rows.references(SETTINGS, None, LIST_LIMIT_MAX);
+        let AsOf { position, value } = page.map_err(storage)?;
+        let changed = value.references.iter().map(|(_, reference)| reference.set.index).max().unwrap_or(LogIndex::ZERO);
+        Ok(SettingsReferences { all: value.references, changed, applied: position.index })
+    }
+}
+
 impl fmt::Debug for Node {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Node").field("identity", &self.shared.identity).finish_non_exhaustive()
     }
 }
+
+/// To the leader, and from there to a majority. A request may first wait as long for the batch before it.
+const ROUND_TRIPS: u32 = 4;

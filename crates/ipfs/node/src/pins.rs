@@ -1,4 +1,4 @@
-//! Pins and references. Only this folder tells immediate pins from gradual pins.
+//! Pins and references. Only these modules and `node/pins.rs` tell immediate pins from gradual pins.
 
 pub(crate) mod attempt;
 pub(crate) mod editing;
@@ -8,7 +8,6 @@ pub(crate) mod inline_roots;
 pub(crate) mod keeper;
 pub(crate) mod leaf;
 pub(crate) mod lifetimes;
-pub(crate) mod link_walk;
 pub(crate) mod linking;
 pub(crate) mod listing;
 pub(crate) mod options;
@@ -17,12 +16,8 @@ pub(crate) mod orders;
 pub(crate) mod pin_info;
 pub(crate) mod pin_set;
 pub(crate) mod placing;
-pub(crate) mod reference_holds;
-pub(crate) mod reference_times;
 pub(crate) mod references;
 pub(crate) mod replacing;
-pub(crate) mod rollback;
 pub(crate) mod scope;
 pub(crate) mod search;
-pub(crate) mod sharing;
 pub(crate) mod wall_clock;

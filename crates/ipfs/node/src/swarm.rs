@@ -13,16 +13,14 @@ mod descent;
 mod fetch;
 pub(crate) mod fetch_orders;
 mod fetch_records;
-mod fetches;
+pub(crate) mod fetches;
 pub(crate) mod janitor;
-mod key_exchange;
 pub(crate) mod key_mail;
-mod marks;
 mod opener;
 mod pin_searches;
 pub(crate) mod seam;
 mod silence;
-mod status;
+pub(crate) mod status;
 mod watch;
 
 #[doc(hidden)]

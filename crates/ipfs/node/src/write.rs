@@ -17,7 +17,6 @@
 
 pub(crate) mod distance;
 pub(crate) mod late_puts;
-pub(crate) mod once;
 pub(crate) mod put_timer;
 pub(crate) mod register;
 pub(crate) mod rounds;

@@ -38,7 +38,7 @@ impl Readings {
         }
     }
 
-    pub(super) fn is_reading(&self) -> bool {
+    pub(crate) fn is_reading(&self) -> bool {
         self.latest.lock().as_ref().is_some_and(|(_, finding)| finding.get().is_none())
     }
 }

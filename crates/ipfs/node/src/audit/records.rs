@@ -35,7 +35,7 @@ impl Records {
     }
 
     /// The change that begins a round.
-    pub(super) fn begin(&self, scope: AuditScope, now: u64) -> ReferenceChange {
+    pub(crate) fn begin(&self, scope: AuditScope, now: u64) -> ReferenceChange {
         let scope = if scope == AuditScope::Digests && self.alarm().is_some() { AuditScope::Holds } else { scope };
         self.change(AUDIT_ROUND, Some((scope, now)))
     }
@@ -45,7 +45,7 @@ impl Records {
     }
 
     /// The latest round, with the alarm that its reports call for.
-    pub(super) fn audit(&self, members: &[NodeId]) -> CatalogAudit {
+    pub(crate) fn audit(&self, members: &[NodeId]) -> CatalogAudit {
         let mut audit = CatalogAudit::default();
         audit.alarm = self.alarm();
         if let Some(Round { index, scope, begun }) = self.round() {

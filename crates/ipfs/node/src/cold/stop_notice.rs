@@ -13,7 +13,7 @@ use crate::read::reader::Reader;
 use crate::write::writer::Writer;
 
 /// Ends once this node has applied its notice, or those of enough others to end the quorum, or after `time_max`.
-pub(super) async fn record_stop(writer: &Writer, reader: &Reader, time_max: Duration) {
+pub(crate) async fn record_stop(writer: &Writer, reader: &Reader, time_max: Duration) {
     let is_voter = reader.driver.memberships().borrow().membership.is_voter(reader.driver.node());
     let needless = async {
         while is_voter && history(&reader.rows).is_some_and(|it| !ends_quorum(&it, &reader.driver)) {

@@ -41,7 +41,7 @@ struct Running {
 
 /// A client's use of a dump.
 #[derive(Debug)]
-pub(super) enum Call {
+pub(crate) enum Call {
     Page { number: u64, answer: oneshot::Sender<Result<Bytes, RowError>> },
     KeepOpen,
 }
@@ -57,7 +57,7 @@ impl OpenDumps {
     }
 
     /// Opens a dump of the present state. Beyond [`DUMPS_MAX`], the least recently used dump ends.
-    pub(super) fn open(&self, dump: u64) -> Result<(), ReadError> {
+    pub(crate) fn open(&self, dump: u64) -> Result<(), ReadError> {
         let mut running = self.running.lock();
         let Running { dumps, work_token } = running.as_mut().ok_or(ReadError::Stopping)?;
         let (sender, calls) = sync_channel(1);
@@ -74,7 +74,7 @@ impl OpenDumps {
     }
 
     /// Passes the call to the dump's thread, or drops the call.
-    pub(super) fn call(&self, dump: u64, call: Call) {
+    pub(crate) fn call(&self, dump: u64, call: Call) {
         if let Some(Running { dumps, .. }) = self.running.lock().as_mut()
             && let Some(used) = dumps.iter().position(|(id, _)| *id == dump).and_then(|place| dumps.remove(place))
         {
@@ -83,7 +83,7 @@ impl OpenDumps {
         }
     }
 
-    pub(super) fn close(&self, dump: u64) {
+    pub(crate) fn close(&self, dump: u64) {
         self.running.lock().iter_mut().for_each(|running| running.dumps.retain(|(id, _)| *id != dump));
     }
 

@@ -16,8 +16,8 @@ use crate::folders::inbox::{Edit, Fate, Halt, Job};
 use crate::folders::stage::{Stage, Staged};
 use crate::folders::turn::{ATTEMPTS_MAX, Turn};
 use crate::node::Node;
+use crate::node::blocks::{driven, foreign_outcome};
 use crate::runtime;
-use crate::write::once::{driven, foreign_outcome};
 
 /// Tries a change without an import. With a `payer`, which puts the new blocks, the change shares no commit.
 pub(crate) fn submit<'a>(

@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::{FOLDERS_PIN, FoldersCommit, Label, PinId, PinMode, PinRoot, Target, Vertex};
+use blockraft_catalog::{FOLDERS_PIN, FoldersCommit, PinId, Target, Vertex};
 use blockraft_files::mutable::{Change, Draft, FolderError, FolderPath, StoredDraft, WriteOptions, checked_root};
 use blockraft_files::{BlockAccess, EntryKind, Keeping};
 use blockraft_node_core::member::consistency::Consistency;
@@ -14,15 +14,14 @@ use bytes::Bytes;
 use futures::future::{BoxFuture, try_join_all};
 use thiserror::Error;
 
-use crate::answer::Answer;
 use crate::folders::group::submit;
 use crate::folders::inbox::{Edit, Fate, Halt};
 use crate::folders::turn::{ATTEMPTS_MAX, Turn};
 use crate::node::Node;
+use crate::node::blocks::foreign_outcome;
 use crate::pins::graph::PinError;
 use crate::pins::pin_set::PinSet;
 use crate::read::read_error::ReadError;
-use crate::write::once::foreign_outcome;
 
 /// Changes of the mutable folders through one node. Each change is linearizable, and takes effect once.
 ///
@@ -44,10 +43,10 @@ use crate::write::once::foreign_outcome;
 /// ```
 #[derive(Debug)]
 pub struct Folders {
-    node: Node,
-    keeping: Option<Keeping<PinSet>>,
-    only_adds: bool,
-    shares_commits: bool,
+    pub(crate) node: Node,
+    pub(crate) keeping: Option<Keeping<PinSet>>,
+    pub(crate) only_adds: bool,
+    pub(crate) shares_commits: bool,
 }
 
 /// Why the mutable folders weren't changed, or aren't known to be.
@@ -69,54 +68,6 @@ pub enum FoldersError {
     /// Other changes won every race.
     #[error("the MFS change conflicted with concurrent changes {ATTEMPTS_MAX} times in a row; try again")]
     Contended,
-}
-
-impl Node {
-    /// The root of the mutable folders as of now; `None` before the first change.
-    ///
-    /// After a further change, a collection may take the blocks of this root. [`open_folders`](Self::open_folders) prevents that.
-    ///
-    /// # Errors
-    /// See [`ReadError`].
-    pub async fn folders_root(&self) -> Result<Option<Cid>, ReadError> {
-        let found = self.target_of(&Label::folders_reference(), Consistency::Linearizable).await?;
-        Ok(found.value.map(|target| target.0))
-    }
-
-    /// Like [`reference`](Self::reference), without a change of threads for the one record.
-    pub(crate) async fn target_of(
-        &self,
-        name: &Label,
-        consistency: Consistency,
-    ) -> Result<Answer<Option<Target>>, ReadError> {
-        let reader = &self.shared.reader;
-        reader.come_up_to(consistency, reader.deadline()).await?;
-        let found = self.shared.rows.reference(name).map_err(|error| ReadError::Storage { what: error.to_string() })?;
-        Ok(reader.answer(found.position, found.value.map(|reference| reference.target)))
-    }
-
-    /// The pin of the folders for a root, as this replica has it.
-    pub(crate) fn folders_pin(&self, root: Option<&Cid>) -> Result<Option<PinId>, ReadError> {
-        let Some(root) = root.and_then(PinRoot::of) else { return Ok(None) };
-        let found = self.shared.rows.find_pins(&root.vertex(), PinMode::Recursive, &Label::folders_pin());
-        let found = found.map_err(|error| ReadError::Storage { what: error.to_string() })?;
-        Ok(found.value.into_iter().find(|(_, pin)| pin.spelled_root() == root).map(|(id, _)| id))
-    }
-
-    /// The mutable folders without an import. A change that needs one opens its own; a [draft](Folders::draft) has no
-    /// protection from collection.
-    #[must_use]
-    pub fn folders(&self) -> Folders {
-        Folders { node: self.clone(), keeping: None, only_adds: false, shares_commits: false }
-    }
-
-    /// Opens an import for changes of the mutable folders.
-    ///
-    /// # Errors
-    /// See [`FoldersError`].
-    pub async fn open_folders(&self) -> Result<Folders, FoldersError> {
-        Ok(Folders { keeping: Some(Keeping::begin(self.pin_set()).await?), ..self.folders() })
-    }
 }
 
 impl Folders {

@@ -34,45 +34,6 @@ pub struct Survey {
     pub old_bytes: u64,
 }
 
-impl Node {
-    /// Sets whether and how fast this node collects blocks while it leads. Use the same policy on all nodes.
-    pub fn set_collection_policy(&self, policy: CollectionPolicy) {
-        *self.shared.collection.policy.lock() = policy;
-    }
-
-    /// The policy of this node.
-    #[must_use]
-    pub fn collection_policy(&self) -> CollectionPolicy {
-        *self.shared.collection.policy.lock()
-    }
-
-    /// The time since this node began to count the age of blocks. No block is known to be older.
-    #[must_use]
-    pub fn ages_known_for(&self) -> Duration {
-        self.shared.collection.begun.elapsed()
-    }
-
-    /// Counts the unpinned blocks on a page of at most `limit` rows of the listing behind `after`.
-    ///
-    /// # Errors
-    /// See [`ReadError`].
-    pub async fn survey(&self, after: Option<Multihash>, limit: usize) -> Result<Survey, ReadError> {
-        let page = self.shared.reader.collectable(after, limit, Consistency::Linearizable).await?.value;
-        let before = self.shared.collection.old_before();
-        let mut survey = Survey::default();
-        survey.unpinned.next = page.next;
-        for (_, row) in page.rows {
-            survey.unpinned.blocks += 1;
-            survey.unpinned.bytes += u64::from(row.length);
-            if row.created.index < before {
-                survey.old_blocks += 1;
-                survey.old_bytes += u64::from(row.length);
-            }
-        }
-        Ok(survey)
-    }
-}
-
 /// Collects blocks while this node leads and its policy says so.
 #[derive(Debug)]
 pub(crate) struct Collector {

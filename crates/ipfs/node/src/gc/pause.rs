@@ -9,19 +9,10 @@ use blockraft_node_core::keeper::KeeperError;
 use blockraft_node_core::member::consistency::Consistency;
 
 use crate::answer::Answer;
-use crate::node::Node;
 use crate::read::read_error::ReadError;
 use crate::read::reader::Reader;
 use crate::runtime;
 use crate::simulation::Event;
-
-impl Node {
-    /// Names the pin behind this node's last [`CollectError::Pinning`](crate::CollectError::Pinning), and the command that
-    /// ends the pause. `None` if that pin is gone, or a collection has succeeded since.
-    pub async fn collection_pause(&self) -> Option<String> {
-        self.shared.reader.pause_advice().await
-    }
-}
 
 impl Reader {
     /// Those of the unpinned blocks that no incomplete pin needs; `None` during a pause.

@@ -2,22 +2,18 @@
 
 use core::time::Duration;
 
-use blockraft_catalog::{
-    GraphCommand, GraphOutcome, NewPin, Outcome, PinId, PinMode, PinNames, PinPhase, RequestCommand,
-};
-use blockraft_node_core::member::consistency::Consistency;
+use blockraft_catalog::{GraphCommand, GraphOutcome, NewPin, Outcome, PinId, PinMode, PinNames, RequestCommand};
 use blockraft_node_core::member::pin_course::{Filled, PinAnswer, PinCourse, Step};
 use blockraft_types::{Position, Turn};
 use futures::future::BoxFuture;
 use tokio::time::{Instant, timeout};
 
 use crate::answer::{Answer, Written};
-use crate::node::Node;
+use crate::node::blocks::foreign_outcome;
 use crate::pins::gradual_pins::PinProgress;
-use crate::pins::graph::{PinError, RELEASE_TIME_MAX};
+use crate::pins::graph::PinError;
 use crate::pins::options::extent_of;
 use crate::pins::pin_set::{PinSet, Pinning};
-use crate::write::once::foreign_outcome;
 
 impl PinSet {
     /// Follows a [`PinCourse`] until its answer.
@@ -106,26 +102,6 @@ impl PinSet {
             }
             (outcome, _) => Err(refusal(outcome)),
         }
-    }
-}
-
-impl Node {
-    /// Takes the steps of those pins that are being released as of `position`, for a moment. The leader does the rest,
-    /// also after a failure. Returns the position of the last step.
-    pub(crate) async fn give_back(&self, pins: Vec<PinId>, mut position: Position) -> Position {
-        let steps = async {
-            for pin in pins {
-                let found = self.gradual_pin(pin, Consistency::Confirmed { at_least: position }).await?.value;
-                let mut goes_on = found.is_some_and(|found| found.phase == PinPhase::Releasing);
-                while goes_on {
-                    let (outcome, step) = self.graph_command(GraphCommand::AdvancePin { pin }).await?;
-                    (goes_on, position) = (matches!(outcome, GraphOutcome::PinGoesOn { .. }), step);
-                }
-            }
-            Ok::<(), PinError>(())
-        };
-        let _left_to_the_leader = timeout(RELEASE_TIME_MAX, Box::pin(steps)).await;
-        position
     }
 }
 

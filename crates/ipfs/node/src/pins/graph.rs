@@ -3,17 +3,15 @@
 use core::time::Duration;
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::{Command, Completeness, Lack, LinkOutcome, Links, Missing, PinId, Vertex};
+use blockraft_catalog::{Lack, LinkOutcome, Missing, PinId, Vertex};
 use blockraft_files::dag::links::LinksError;
-use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_error::WriteError;
 use blockraft_types::Position;
 use thiserror::Error;
 
-use crate::answer::{Answer, Written};
+use crate::answer::Written;
 use crate::charge_error::QUOTA_ADVICE;
 use crate::gc::import::ImportError;
-use crate::node::Node;
 use crate::read::read_error::ReadError;
 
 /// Why the links of a block were not recorded.
@@ -44,7 +42,7 @@ pub enum PinError {
         /// The position as of which the parts are missing.
         position: Position,
     },
-    /// A block has more links than the catalog [records](Links::wide): pin parts of the DAG.
+    /// A block has more links than the catalog [records](blockraft_catalog::Links::wide): pin parts of the DAG.
     #[error("the DAG is too large for one pin; pin its parts")]
     TooLarge,
     /// A block has links and pins under [as many](blockraft_catalog::bond::CODECS_MAX) other codecs as allowed.
@@ -132,29 +130,7 @@ impl PinError {
     }
 }
 
-impl Node {
-    /// Records the links of a block, which a recursive [pin](Self::pin_set) follows.
-    ///
-    /// The first record stands as long as the block is visible. Raw blocks need no record. The links aren't compared
-    /// with the block's bytes: the caller decodes the block, and is trusted.
-    ///
-    /// # Errors
-    /// See [`LinkError`].
-    pub async fn link(&self, parent: Vertex, links: Links) -> Result<Written, LinkError> {
-        let (written, _) = self.command(Command::Link { parent, links }).await?;
-        linked(written)
-    }
-
-    /// Whether a recursive pin of `root` would succeed now, and otherwise the missing blocks and links.
-    ///
-    /// # Errors
-    /// See [`ReadError`].
-    pub async fn reach(&self, root: Vertex, consistency: Consistency) -> Result<Answer<Completeness>, ReadError> {
-        self.shared.reader.reach(root, MISSING_MAX, consistency).await
-    }
-}
-
-/// The result of a [`Command::Link`].
+/// The result of a [`Command::Link`](blockraft_catalog::Command::Link).
 pub(crate) fn linked(written: Written) -> Result<Written, LinkError> {
     match LinkOutcome::try_from(written.outcome).map_err(WriteError::from)? {
         LinkOutcome::Linked | LinkOutcome::AlreadyLinked => Ok(written),

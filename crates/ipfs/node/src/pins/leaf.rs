@@ -7,9 +7,9 @@ use blockraft_node_core::member::write_error::WriteError;
 use blockraft_protocol::client::PinOptions;
 
 use crate::node::Node;
+use crate::node::blocks::driven;
 use crate::pins::options::new_pin;
 use crate::pins::pin_set::PinSet;
-use crate::write::once::driven;
 
 impl PinSet {
     /// A short cut for an upload of one block without links, such as a small file: puts `block` and pins its CID `root`.

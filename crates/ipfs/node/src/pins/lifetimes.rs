@@ -1,22 +1,16 @@
 //! Changes of a pin's expiry, and references that keep their versions pinned.
 
-use std::collections::BTreeSet;
-
 use blockraft_blocks::Cid;
-use blockraft_catalog::{
-    GraphOutcome, Label, LifetimeCommand, ReferenceChange, RequestCommand, Retention, Target, VERSIONS_MAX,
-};
+use blockraft_catalog::{GraphOutcome, Label, ReferenceChange, RequestCommand, Retention, Target};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_protocol::client::{PinOptions, UnpinOptions};
-use blockraft_types::{Position, Turn};
+use blockraft_types::Turn;
 
 use crate::answer::Answer;
-use crate::node::Node;
+use crate::node::references::NO_MEMBER;
 use crate::pins::attempt::refusal;
 use crate::pins::graph::PinError;
 use crate::pins::pin_set::PinSet;
-use crate::pins::reference_holds::NO_MEMBER;
-use crate::read::read_error::ReadError;
 
 impl PinSet {
     /// Gives an existing pin the [expiry of this set](Self::expiring), also an earlier one or none. Extent, name and
@@ -45,7 +39,7 @@ impl PinSet {
     /// has refused if the reference wasn't moved.
     ///
     /// The root becomes the current version of the reference, which counts towards the quota of this set's owner. Unless
-    /// the reference is a site or has a [number of versions](Node::keep_versions_in), the root also gets a pin without a
+    /// the reference is a site or has a [number of versions](crate::Node::keep_versions_in), the root also gets a pin without a
     /// name, which outlasts the next move. A rollback to a tenant's version adds no such pin, and leaves the version with
     /// the tenant.
     ///
@@ -110,73 +104,6 @@ impl PinSet {
             }
         }
         Err(PinError::Options { reason: "others keep changing the reference or its pin; try again".to_owned() })
-    }
-}
-
-impl Node {
-    /// What a reference keeps pinned; `None` if it keeps nothing.
-    ///
-    /// # Errors
-    /// See [`ReadError`].
-    pub async fn retention(&self, name: Label) -> Result<Answer<Option<Retention>>, ReadError> {
-        self.shared.reader.look_up(Consistency::Linearizable, move |rows| rows.retention(&name)).await
-    }
-
-    /// Lets a reference keep its last `versions` targets pinned, from the current one on. 0 restores the default,
-    /// which keeps only the current target. The reference needn't exist yet.
-    ///
-    /// # Errors
-    /// See [`PinError`].
-    pub async fn keep_versions_in(&self, turn: Option<Turn>, name: Label, versions: u8) -> Result<Position, PinError> {
-        if name.version_pin().is_none() || VERSIONS_MAX < versions {
-            let reason = format!(
-                "a reference keeps at most {VERSIONS_MAX} versions, and none if its name has more than 241 bytes or \
-                 begins with blockraft/"
-            );
-            return Err(PinError::Options { reason });
-        }
-        let keeping = Box::pin(self.change_retention(turn, LifetimeCommand::Keep { name: name.clone(), versions }));
-        if versions > 0 {
-            return keeping.await;
-        }
-        // Without the mark, the catalog would release the current version too.
-        self.with_site_mark(&name, keeping).await?
-    }
-
-    /// Records that this member serves exactly these references as sites, so that each keeps its target pinned. The leader
-    /// also drops the marks of former members. Names that can't keep versions are passed over.
-    ///
-    /// # Errors
-    /// See [`PinError`]. The call may be repeated after any error.
-    pub async fn serve_sites(&self, sites: &BTreeSet<Label>) -> Result<(), PinError> {
-        let (own, mut unmarked, mut after) = (self.shared.identity.node, sites.clone(), None);
-        loop {
-            let page = self.shared.reader.read_aside(move |rows| rows.retentions(after.as_ref())).await?;
-            after = page.last().map(|(name, _)| name.clone());
-            let members = self.memberships().borrow().membership.clone();
-            for (name, retention) in page {
-                for node in retention.servers {
-                    let is_former = self.is_leader() && members.incarnation(node).is_none();
-                    if is_former || (node == own && !unmarked.remove(&name)) {
-                        self.change_retention(None, LifetimeCommand::StopServing { name: name.clone(), node }).await?;
-                    }
-                }
-            }
-            if after.is_none() {
-                break;
-            }
-        }
-        for name in unmarked.into_iter().filter(|name| name.version_pin().is_some()) {
-            self.change_retention(None, LifetimeCommand::Serve { name, node: own }).await?;
-        }
-        Ok(())
-    }
-
-    async fn change_retention(&self, turn: Option<Turn>, command: LifetimeCommand) -> Result<Position, PinError> {
-        match self.pin_set().request(turn, RequestCommand::Lifetime(command)).await? {
-            (GraphOutcome::Done, position) => Ok(position),
-            (outcome, _) => Err(refusal(outcome)),
-        }
     }
 }
 

@@ -60,14 +60,6 @@ pub enum Pinning {
     },
 }
 
-impl Node {
-    /// The pins of the cluster.
-    #[must_use]
-    pub fn pin_set(&self) -> PinSet {
-        PinSet { node: self.clone(), owner: None, expires: None, time: None }
-    }
-}
-
 impl PinSet {
     /// Pins `root`, and waits until the pin is complete. All blocks have to be present.
     ///

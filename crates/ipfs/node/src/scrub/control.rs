@@ -1,85 +1,23 @@
-//! The scrub for a node's owner: policy, status, checkpoints, and passes on request.
-
-use std::sync::Arc;
+//! A scrub pass on request, step by step.
 
 use blockraft_blocks::Multihash;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_protocol::client::ScrubCursor;
-use futures::FutureExt;
-use futures::stream::{self, StreamExt, TryStreamExt};
+use futures::stream::{StreamExt, TryStreamExt};
+use futures::{FutureExt, stream};
 
 use crate::node::Node;
 use crate::read::read_error::ReadError;
-use crate::scrub::checkpoint::ScrubCheckpoint;
 use crate::scrub::copies::{Depth, first_batch, hash_cost};
-use crate::scrub::file_check::FileCheck;
-use crate::scrub::state::{ScrubPolicy, ScrubStatus, Verdict, now};
-
-impl Node {
-    /// Sets how often and how fast this node hashes its blocks. Before the first call, no pass is periodic.
-    pub fn set_scrub_policy(&self, policy: ScrubPolicy) {
-        self.shared.reader.scrub.send_modify(|state| state.policy = policy);
-    }
-
-    /// Lets scrubs on request and the node's [health](Self::health) cover the files of the stores.
-    pub fn set_file_check(&self, files: Arc<dyn FileCheck>) {
-        self.shared.reader.scrub.send_modify(|state| state.files = Some(files));
-    }
-
-    /// Searches for missing blocks, as every start does, and then begins a background pass. Call this method if the
-    /// block store loses unknown blocks while the node runs.
-    pub fn note_lost_copies(&self) {
-        self.shared.reader.scrub.send_modify(|state| {
-            state.is_search_due = true;
-            state.kept.note_damage();
-        });
-    }
-
-    /// The progress and the findings of the scrub.
-    #[must_use]
-    pub fn scrub_status(&self) -> ScrubStatus {
-        self.shared.reader.scrub.borrow().status()
-    }
-
-    /// Up to 1,024 blocks without a good copy here, for which no peer has sent one so far.
-    ///
-    /// The node keeps asking. A block leaves the list soon after it is repaired, put again or deleted.
-    #[must_use]
-    pub fn unrepairable_blocks(&self) -> Vec<Multihash> {
-        self.shared.reader.scrub.borrow().kept.unrepairable.iter().copied().collect()
-    }
-
-    /// The state to store every few seconds and after a stop, for [`resume_scrub`](Self::resume_scrub).
-    #[must_use]
-    pub fn scrub_checkpoint(&self) -> ScrubCheckpoint {
-        self.shared.reader.scrub.borrow().kept.clone()
-    }
-
-    /// Goes on where an earlier process stopped. Call this method before setting the policy.
-    pub fn resume_scrub(&self, checkpoint: ScrubCheckpoint) {
-        self.shared.reader.scrub.send_modify(|state| state.resume(checkpoint));
-    }
-
-    /// A full pass at the caller's pace, without the policy's rate. Dropping the run ends the pass.
-    pub fn scrub_now(&self) -> ScrubRun {
-        let mut cursor = ScrubCursor::default();
-        cursor.begun = now();
-        self.scrub_from(cursor)
-    }
-
-    /// Goes on with a pass from the [cursor](ScrubRun::cursor) of an earlier run at this node.
-    pub fn scrub_from(&self, cursor: ScrubCursor) -> ScrubRun {
-        ScrubRun { node: self.clone(), cursor: Some(cursor) }
-    }
-}
+use crate::scrub::state::{Verdict, now};
 
 /// A pass on request.
 #[derive(Debug)]
 #[must_use = "a run does nothing until `step` is awaited"]
 pub struct ScrubRun {
-    node: Node,
-    cursor: Option<ScrubCursor>,
+    pub(crate) node: Node,
+    pub(crate) cursor: Option<ScrubCursor>,
 }
 
 /// The result of a step of a [`ScrubRun`].

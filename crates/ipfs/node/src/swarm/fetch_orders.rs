@@ -2,7 +2,6 @@
 
 use core::pin::pin;
 use core::time::Duration;
-use std::sync::Arc;
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::PinId;
@@ -20,10 +19,7 @@ use crate::pins::pin_set::PinSet;
 use crate::pins::references::ReferenceError;
 use crate::read::read_error::ReadError;
 use crate::runtime;
-use crate::swarm::config::Sharing;
 use crate::swarm::fetch_records::{Job, Notes, ORIGIN_BYTES_MAX, ORIGINS_MAX, Text};
-use crate::swarm::seam::Swarm;
-use crate::swarm::status::FetchCounts;
 use crate::token::{Token, TokenName, Usage};
 
 /// Where a fetch looks first, and who pays.
@@ -93,7 +89,7 @@ impl FetchRequest {
         Ok(self)
     }
 
-    /// The origins beyond the limit of a fetch, in [usable](Swarm::usable_origin) form.
+    /// The origins beyond the limit of a fetch, in [usable](crate::swarm::Swarm::usable_origin) form.
     #[must_use]
     pub fn surplus_origins(&self) -> &[String] {
         &self.surplus
@@ -114,34 +110,6 @@ impl FetchState {
         let asked = (!self.asked.is_empty()).then(|| format!("asked {}", self.asked.join("; ")));
         let parts: Vec<String> = self.failure.clone().into_iter().chain(asked).collect();
         (!parts.is_empty()).then(|| parts.join("; "))
-    }
-}
-
-impl Node {
-    /// The node's peer on the IPFS network, if one is attached.
-    #[must_use]
-    pub fn swarm(&self) -> Option<Arc<dyn Swarm>> {
-        self.shared.swarm.swarm.lock().as_ref()?.0.upgrade()
-    }
-
-    /// Whether pins that are ordered through this node fetch their blocks.
-    #[must_use]
-    pub fn fetches(&self) -> bool {
-        self.shared.swarm.swarm.lock().as_ref().is_some_and(|(swarm, config)| config.fetch && 0 < swarm.strong_count())
-    }
-
-    /// The blocks served to peers; none without a swarm.
-    #[must_use]
-    pub fn sharing(&self) -> Sharing {
-        let attached = self.shared.swarm.swarm.lock();
-        let attached = attached.as_ref().filter(|(swarm, _)| 0 < swarm.strong_count());
-        attached.map_or(Sharing::Off, |(_, config)| self.cluster_sharing().unwrap_or(config.share))
-    }
-
-    /// The fetches of this node.
-    #[must_use]
-    pub fn fetch_counts(&self) -> FetchCounts {
-        *self.shared.swarm.counts.lock()
     }
 }
 

@@ -2,7 +2,6 @@
 
 use core::time::Duration;
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use blockraft_catalog::{PinId, ReferenceChange};
 use blockraft_node_core::member::consistency::Consistency;
@@ -18,32 +17,11 @@ use crate::runtime;
 use crate::swarm::config::SwarmConfig;
 use crate::swarm::fetch::{End, Fetch};
 use crate::swarm::fetch_records::{Job, Notes, beat_label, record};
-use crate::swarm::seam::Swarm;
 use crate::swarm::silence::Silence;
 use crate::task_handle::Task;
 
-impl Node {
-    /// Makes `swarm` the node's peer on the IPFS network, for as long as the caller keeps the swarm.
-    ///
-    /// The returned future runs the node's fetches until the node stops. Fetches hash and decode, so give the future a
-    /// runtime beside that of the node.
-    pub fn attach_swarm(&self, swarm: &Arc<dyn Swarm>, config: &SwarmConfig) -> impl Future<Output = ()> + use<> {
-        *self.shared.swarm.swarm.lock() = Some((Arc::downgrade(swarm), config.clone()));
-        let (node, config) = (self.clone(), config.clone());
-        async move {
-            tokio::select! {
-                biased;
-                () = node.shared.writer.closed() => {}
-                () = beat(&node), if config.fetch => {}
-                () = take_over(&node), if config.fetch => {}
-                () = run_own(&node, &config), if config.fetch => {}
-            }
-        }
-    }
-}
-
 /// Keeps a task for each job of this node, as far as there are places.
-async fn run_own(node: &Node, config: &SwarmConfig) {
+pub(crate) async fn run_own(node: &Node, config: &SwarmConfig) {
     let (attachment, me) = (&node.shared.swarm, node.shared.identity.node);
     let (mut tasks, mut running, mut after) = (FuturesUnordered::<Task<_>>::new(), BTreeSet::new(), None);
     let mut looks = interval(LOOK_PERIOD);
@@ -115,7 +93,7 @@ async fn fetch(node: &Node, config: &SwarmConfig, pin: PinId) {
 }
 
 /// Shows the other members that this node's fetches go on.
-async fn beat(node: &Node) {
+pub(crate) async fn beat(node: &Node) {
     let name = beat_label(node.shared.identity.node);
     loop {
         sleep(BEAT_PERIOD).await;
@@ -132,7 +110,7 @@ async fn beat(node: &Node) {
 }
 
 /// Takes the jobs of silent members. The earlier member ends its task when it sees the change.
-async fn take_over(node: &Node) {
+pub(crate) async fn take_over(node: &Node) {
     let (me, mut silence) = (node.shared.identity.node, Silence::of(SILENCE));
     loop {
         sleep(LOOK_PERIOD).await;

@@ -61,25 +61,25 @@ pub enum KeyResponse {
 
 /// The member that sent a request, and the request's number.
 #[derive(Clone, Copy, Debug)]
-pub struct KeyCaller(pub(super) NodeId, pub(super) u64);
+pub struct KeyCaller(pub(crate) NodeId, pub(crate) u64);
 
 /// The frame's size limit also limits its lists.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Message {
+pub(crate) enum Message {
     Request(KeyRequest),
     Response(KeyResponse),
 }
 
 impl KeyMail {
     /// Directs all further requests to a new queue.
-    pub(super) fn serve(&self) -> mpsc::Receiver<(KeyCaller, KeyRequest)> {
+    pub(crate) fn serve(&self) -> mpsc::Receiver<(KeyCaller, KeyRequest)> {
         let (sender, requests) = mpsc::channel(REQUESTS_MAX);
         *self.server.lock() = Some(sender);
         requests
     }
 
     /// Registers a request. Requests whose callers have given up are forgotten.
-    pub(super) fn expect(&self, peer: NodeId, number: u64) -> oneshot::Receiver<KeyResponse> {
+    pub(crate) fn expect(&self, peer: NodeId, number: u64) -> oneshot::Receiver<KeyResponse> {
         let ((sender, response), mut waiting) = (oneshot::channel(), self.waiting.lock());
         waiting.retain(|_, sender| !sender.is_closed());
         waiting.insert((peer, number), sender);
@@ -103,21 +103,21 @@ impl KeyMail {
     }
 
     /// `None` until a new swarm has read its key files.
-    pub(super) fn report(&self) -> Option<(KeyReport, KeyProblems)> {
+    pub(crate) fn report(&self) -> Option<(KeyReport, KeyProblems)> {
         self.report.lock().clone()
     }
 
-    pub(super) fn set_report(&self, report: KeyReport, problems: KeyProblems) {
+    pub(crate) fn set_report(&self, report: KeyReport, problems: KeyProblems) {
         *self.report.lock() = Some((report, problems));
     }
 
-    pub(super) fn running_server(&self) -> Option<mpsc::Sender<(KeyCaller, KeyRequest)>> {
+    pub(crate) fn running_server(&self) -> Option<mpsc::Sender<(KeyCaller, KeyRequest)>> {
         self.server.lock().clone().filter(|server| !server.is_closed())
     }
 }
 
 /// `None` if the frame wasn't queued.
-pub(super) fn send(transport: &dyn Transport, to: NodeId, number: u64, message: &Message) -> Option<()> {
+pub(crate) fn send(transport: &dyn Transport, to: NodeId, number: u64, message: &Message) -> Option<()> {
     transport.send(to, encode(number, message).ok()?).ok()
 }
 
@@ -131,7 +131,7 @@ fn decode(bytes: Bytes) -> Result<(u64, Message), DecodeError> {
 }
 
 /// A [`KeyRequest::Sync`] takes a linearizable read, a fetch and a write to the disk.
-pub(super) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 const REQUESTS_MAX: usize = 64;
 

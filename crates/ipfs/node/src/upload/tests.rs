@@ -10,8 +10,8 @@ use blockraft_protocol::client::PinOptions;
 
 use super::{Upload, UploadKind};
 use crate::account::Account;
-use crate::gc::owner_garbage::WasteLevel;
 use crate::node::Node;
+use crate::node::gc::WasteLevel;
 use crate::pins::graph::tests::{block, lone_node};
 use crate::testing::settle::until;
 use crate::testing::virtual_time;

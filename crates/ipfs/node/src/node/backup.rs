@@ -1,4 +1,4 @@
-//! Answers the requests of a backup.
+//! Responds to the requests of a backup.
 
 use blockraft_blocks::Multihash;
 use blockraft_node_core::tiering::ColdError;

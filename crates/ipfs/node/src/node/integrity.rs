@@ -1,26 +1,36 @@
-//! The presence check: a block that the catalog lists is present unless it is known to be lost.
-//!
-//! A block is lost if this node has no good copy, and neither the bucket nor a member has supplied one. Only the blocks on
-//! the scrub's list are examined, so the check reads nothing while that list is empty.
+//! Checks of stored data: block presence, the scrub and the catalog audit.
 
 use core::time::Duration;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::{Codec, Multihash};
-use blockraft_catalog::{CatalogReader, Lack, Missing, PinId, PinMode, PinRoot, Row, Vertex};
+use blockraft_catalog::audit::GraphCheck;
+use blockraft_catalog::{
+    CatalogReader, GraphCommand, GraphOutcome, Lack, Missing, PinId, PinMode, PinRoot, ReferenceChange, Row, Vertex,
+};
 use blockraft_node_core::member::consistency::Consistency;
-use blockraft_protocol::client::StoreHealth;
-use blockraft_types::{LogIndex, Position};
+use blockraft_node_core::member::write_error::WriteError;
+use blockraft_protocol::client::{AuditScope, CatalogAudit, ScrubCursor, StoreHealth};
+use blockraft_types::{LogIndex, NodeId, Position};
 use futures::future::{BoxFuture, join_all};
 use tokio::time::Instant;
 
 use crate::answer::{Answer, ListPage};
+use crate::audit::records::Records;
 use crate::node::Node;
 use crate::pins::graph::{MISSING_MAX, PinError};
 use crate::read::read_error::ReadError;
-use crate::scrub::state::Verdict;
+use crate::scrub::checkpoint::ScrubCheckpoint;
+use crate::scrub::control::ScrubRun;
+use crate::scrub::file_check::FileCheck;
+use crate::scrub::state::{ScrubPolicy, ScrubStatus, Verdict, now};
 
+// The presence check: a block that the catalog lists is present unless it is known to be lost.
+//
+// A block is lost if this node has no good copy, and neither the bucket nor a member has supplied one. Only the blocks on
+// the scrub's list are examined, so the check reads nothing while that list is empty.
 impl Node {
     /// Whether the block is present. A [lost](Self::stat) block isn't.
     ///
@@ -287,6 +297,122 @@ impl Node {
     }
 }
 
+impl Node {
+    /// Sets how often and how fast this node hashes its blocks. Before the first call, no pass is periodic.
+    pub fn set_scrub_policy(&self, policy: ScrubPolicy) {
+        self.shared.reader.scrub.send_modify(|state| state.policy = policy);
+    }
+
+    /// Lets scrubs on request and the node's [health](Self::health) cover the files of the stores.
+    pub fn set_file_check(&self, files: Arc<dyn FileCheck>) {
+        self.shared.reader.scrub.send_modify(|state| state.files = Some(files));
+    }
+
+    /// Searches for missing blocks, as every start does, and then begins a background pass. Call this method if the
+    /// block store loses unknown blocks while the node runs.
+    pub fn note_lost_copies(&self) {
+        self.shared.reader.scrub.send_modify(|state| {
+            state.is_search_due = true;
+            state.kept.note_damage();
+        });
+    }
+
+    /// The progress and the findings of the scrub.
+    #[must_use]
+    pub fn scrub_status(&self) -> ScrubStatus {
+        self.shared.reader.scrub.borrow().status()
+    }
+
+    /// Up to 1,024 blocks without a good copy here, for which no peer has sent one so far.
+    ///
+    /// The node keeps asking. A block leaves the list soon after it is repaired, put again or deleted.
+    #[must_use]
+    pub fn unrepairable_blocks(&self) -> Vec<Multihash> {
+        self.shared.reader.scrub.borrow().kept.unrepairable.iter().copied().collect()
+    }
+
+    /// The state to store every few seconds and after a stop, for [`resume_scrub`](Self::resume_scrub).
+    #[must_use]
+    pub fn scrub_checkpoint(&self) -> ScrubCheckpoint {
+        self.shared.reader.scrub.borrow().kept.clone()
+    }
+
+    /// Goes on where an earlier process stopped. Call this method before setting the policy.
+    pub fn resume_scrub(&self, checkpoint: ScrubCheckpoint) {
+        self.shared.reader.scrub.send_modify(|state| state.resume(checkpoint));
+    }
+
+    /// A full pass at the caller's pace, without the policy's rate. Dropping the run ends the pass.
+    pub fn scrub_now(&self) -> ScrubRun {
+        let mut cursor = ScrubCursor::default();
+        cursor.begun = now();
+        self.scrub_from(cursor)
+    }
+
+    /// Goes on with a pass from the [cursor](ScrubRun::cursor) of an earlier run at this node.
+    pub fn scrub_from(&self, cursor: ScrubCursor) -> ScrubRun {
+        ScrubRun { node: self.clone(), cursor: Some(cursor) }
+    }
+}
+
+// Checks of the catalog on request.
+impl Node {
+    /// Begins a comparison of all members' catalogs, in place of one under way. Writes go on meanwhile.
+    /// [`catalog_audit`](Self::catalog_audit) tells the progress and the result.
+    ///
+    /// # Errors
+    /// See [`WriteError`]. The call may be repeated after any error.
+    pub async fn begin_catalog_audit(&self, scope: AuditScope) -> Result<(), WriteError> {
+        let read = || self.shared.reader.look_up(Consistency::Linearizable, Records::read);
+        for _ in 0..ATTEMPTS_MAX {
+            let records = read().await.map_err(|error| self.unread(&error))?.value;
+            if self.change_audit(records.begin(scope, now())).await? && read().await.is_ok() {
+                return Ok(());
+            }
+        }
+        Err(WriteError::Unknown { reason: "other comparisons of the catalogs began at the same time" })
+    }
+
+    /// The latest comparison of the members' catalogs, by this node's catalog. Needs no quorum.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub async fn catalog_audit(&self) -> Result<CatalogAudit, ReadError> {
+        let mut audit = self.shared.reader.read_aside(Records::read).await?.value.audit(&self.audited_members());
+        (audit.is_reading, audit.underflows) = (self.shared.readings.is_reading(), self.shared.rows.underflows());
+        Ok(audit)
+    }
+
+    /// The first blocks and links that this node lacks below `root`, in a graph of any size: those that aren't in its
+    /// catalog, and the [unrepairable blocks](Self::unrepairable_blocks).
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub async fn missing_below(&self, root: Vertex) -> Result<Vec<Missing>, ReadError> {
+        let lost = self.shared.reader.scrub.borrow().unrepairable().copied().collect();
+        let mut check = GraphCheck::new(root).with_lost(lost);
+        loop {
+            check = self.shared.reader.read_aside(move |rows| check.step(rows)).await?;
+            if let Some(missing) = check.missing() {
+                return Ok(missing.to_vec());
+            }
+        }
+    }
+
+    /// Whether the reference was as expected. Uses no session, since the members' sessions may differ.
+    pub(crate) async fn change_audit(&self, change: ReferenceChange) -> Result<bool, WriteError> {
+        Ok(self.graph_command(GraphCommand::MoveReference(change)).await?.0 == GraphOutcome::ReferenceMoved)
+    }
+
+    pub(crate) fn audited_members(&self) -> Vec<NodeId> {
+        let mut members: Vec<_> =
+            self.shared.driver.memberships().borrow().membership.members().map(|(node, _)| node).collect();
+        members.sort_unstable();
+        members.dedup();
+        members
+    }
+}
+
 /// A local read asks no other member.
 fn stat_wait(consistency: Consistency) -> Duration {
     if consistency == Consistency::Local { Duration::ZERO } else { STAT_WAIT }
@@ -308,6 +434,8 @@ const PIN_WAIT: Duration = Duration::from_secs(3);
 
 /// Copies that one call examines at once.
 const CHECKS_MAX: usize = 16;
+
+const ATTEMPTS_MAX: usize = 4;
 
 #[cfg(test)]
 mod tests;

@@ -1,5 +1,8 @@
-//! The calls with which a swarm replicates IPNS keys.
+//! The public IPFS network: fetches, shared blocks and IPNS keys.
 
+use std::sync::Arc;
+
+use blockraft_blocks::Multihash;
 use blockraft_catalog::{Label, Reserved};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_protocol::client::{KeyReport, LackingKey};
@@ -9,9 +12,85 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 use crate::node::Node;
+use crate::read::read_error::ReadError;
 use crate::runtime;
+use crate::swarm::config::{Sharing, SwarmConfig};
+use crate::swarm::fetches::{beat, run_own, take_over};
 use crate::swarm::key_mail::{KeyCaller, KeyProblems, KeyRequest, KeyResponse, Message, RESPONSE_TIMEOUT, send};
+use crate::swarm::seam::Swarm;
+use crate::swarm::status::FetchCounts;
 
+impl Node {
+    /// Makes `swarm` the node's peer on the IPFS network, for as long as the caller keeps the swarm.
+    ///
+    /// The returned future runs the node's fetches until the node stops. Fetches hash and decode, so give the future a
+    /// runtime beside that of the node.
+    pub fn attach_swarm(&self, swarm: &Arc<dyn Swarm>, config: &SwarmConfig) -> impl Future<Output = ()> + use<> {
+        *self.shared.swarm.swarm.lock() = Some((Arc::downgrade(swarm), config.clone()));
+        let (node, config) = (self.clone(), config.clone());
+        async move {
+            tokio::select! {
+                biased;
+                () = node.shared.writer.closed() => {}
+                () = beat(&node), if config.fetch => {}
+                () = take_over(&node), if config.fetch => {}
+                () = run_own(&node, &config), if config.fetch => {}
+            }
+        }
+    }
+}
+
+impl Node {
+    /// The node's peer on the IPFS network, if one is attached.
+    #[must_use]
+    pub fn swarm(&self) -> Option<Arc<dyn Swarm>> {
+        self.shared.swarm.swarm.lock().as_ref()?.0.upgrade()
+    }
+
+    /// Whether pins that are ordered through this node fetch their blocks.
+    #[must_use]
+    pub fn fetches(&self) -> bool {
+        self.shared.swarm.swarm.lock().as_ref().is_some_and(|(swarm, config)| config.fetch && 0 < swarm.strong_count())
+    }
+
+    /// The blocks served to peers; none without a swarm.
+    #[must_use]
+    pub fn sharing(&self) -> Sharing {
+        let attached = self.shared.swarm.swarm.lock();
+        let attached = attached.as_ref().filter(|(swarm, _)| 0 < swarm.strong_count());
+        attached.map_or(Sharing::Off, |(_, config)| self.cluster_sharing().unwrap_or(config.share))
+    }
+
+    /// The fetches of this node.
+    #[must_use]
+    pub fn fetch_counts(&self) -> FetchCounts {
+        *self.shared.swarm.counts.lock()
+    }
+}
+
+// The blocks under the pins that are shared.
+impl Node {
+    /// Whether a pin whose name begins with [`SHARED_PREFIX`](crate::swarm::SHARED_PREFIX) covers the block, in this
+    /// node's replica.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub async fn is_marked_shared(&self, multihash: Multihash) -> Result<bool, ReadError> {
+        let searches = &self.shared.swarm.searches;
+        searches.find(&self.shared.reader, &searches.marked, multihash).await
+    }
+
+    /// Whether [`Sharing::Pinned`] includes the block, in this node's replica.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub async fn is_pinned_shared(&self, multihash: Multihash) -> Result<bool, ReadError> {
+        let searches = &self.shared.swarm.searches;
+        searches.find(&self.shared.reader, &searches.pinned, multihash).await
+    }
+}
+
+// The calls with which a swarm replicates IPNS keys.
 impl Node {
     /// The other members' requests for keys. Without a receiver, the response is [`KeyResponse::Unsupported`].
     #[doc(hidden)]

@@ -1,0 +1,423 @@
+//! Putting, reading, listing and deleting blocks.
+
+use core::sync::atomic::Ordering;
+use std::sync::Arc;
+
+use blockraft_blocks::{Block, BlockLimits, Multihash};
+use blockraft_catalog::{AnyCommand, Command, GraphOutcome, RequestCommand};
+use blockraft_node_core::member::consistency::Consistency;
+use blockraft_node_core::member::write_course::Done;
+use blockraft_node_core::member::write_error::{Obstacle, WriteError};
+use blockraft_protocol::client::PutTimes;
+use blockraft_types::{Position, SessionId, Turn};
+use futures::future::BoxFuture;
+use futures::{StreamExt, stream};
+use tokio::time::timeout;
+
+use crate::answer::{Answer, Count, ListPage, Written};
+use crate::node::Node;
+use crate::read::batch::ReadBatch;
+use crate::read::read_error::ReadError;
+use crate::runtime;
+use crate::write::register::{OwnSession, Register};
+use crate::write::verifier::Verifier;
+use crate::write::writer::put_group::SIDE_BY_SIDE_MAX;
+
+impl Node {
+    /// Puts a block: resolves when bytes and entry are durable on a quorum and the block is visible here or at the
+    /// leader.
+    ///
+    /// If the block is visible already and its copy here is whole, the put costs a read index and a read. If the copy
+    /// isn't whole, the bytes are written anew, here and wherever they are missing.
+    ///
+    /// Waits while too much is being put. Retries only if the command was certainly not proposed. Dropping the future
+    /// leaves the outcome open: the put may happen or not, and staged bytes are reclaimed unless an entry names them.
+    ///
+    /// # Errors
+    /// See [`WriteError`], which says whether the put may be repeated.
+    #[doc(alias = "append_entry")]
+    pub async fn put(&self, block: Block) -> Result<Written, WriteError> {
+        let written = self.shared.writer.put(&self.shared.reader, None, block).await?;
+        self.shared.reader.freshness.returned(written.position);
+        Ok(written)
+    }
+
+    /// The verifier for bytes from clients: it hashes the blocks of concurrent requests together.
+    #[must_use]
+    pub fn verifier(&self) -> &Verifier {
+        &self.shared.verifier
+    }
+
+    /// Puts blocks concurrently, with separate results in the order given.
+    pub async fn put_many(&self, blocks: Vec<Block>) -> Vec<Result<Written, WriteError>> {
+        self.put_all(None, blocks).await
+    }
+
+    async fn put_all(&self, turn: Option<Turn>, blocks: Vec<Block>) -> Vec<Result<Written, WriteError>> {
+        self.shared.writer.recent_leaves.note(&blocks);
+        let results = self.shared.writer.put_many(&self.shared.reader, turn, blocks).await;
+        results.iter().flatten().for_each(|written| self.shared.reader.freshness.returned(written.position));
+        results
+    }
+
+    /// Opens a session through the log: its commands are carried out once, however often and through whichever nodes
+    /// they are sent.
+    ///
+    /// [`Turns`](blockraft_types::Turns) numbers the commands. A [`Session`](crate::Session) does so by itself, and
+    /// repeats commands whose outcome is unknown.
+    ///
+    /// A cluster keeps 4,096 sessions. Opening another one expires the least recently used session. Dropping the future
+    /// may leave an unused session.
+    ///
+    /// # Errors
+    /// See [`WriteError`]. The call may be repeated after any error.
+    pub async fn open_session(&self) -> Result<SessionId, WriteError> {
+        let (written, session) = self.shared.writer.open_session().await?;
+        self.shared.reader.freshness.returned(written.position);
+        Ok(session)
+    }
+
+    /// Carries out a command without session or payload, and returns its number within the entry.
+    pub(crate) async fn command(&self, command: Command) -> Result<(Written, u32), WriteError> {
+        let (written, number) = self.shared.writer.command(command).await?;
+        self.shared.reader.freshness.returned(written.position);
+        Ok((written, number))
+    }
+
+    /// Writes any command that has no payload, for the simulator.
+    #[doc(hidden)]
+    pub async fn submit(&self, turn: Option<Turn>, command: AnyCommand) -> Result<Done, WriteError> {
+        let done = self.shared.writer.run_in(turn, command).await?;
+        self.shared.reader.freshness.returned(done.settled.position);
+        Ok(done)
+    }
+
+    /// Puts a block as the command `turn` of a session.
+    ///
+    /// The command always goes through the log, so that every replica records its execution. If the block is visible
+    /// and whole here, the bytes aren't sent.
+    ///
+    /// While the outcome is unknown, the command is repeated, until the time is over. A repetition with the same turn,
+    /// here or at another node, returns the outcome of the first execution. Dropping the future leaves the outcome open
+    /// until then.
+    ///
+    /// # Errors
+    /// See [`WriteError`]. After [`Unknown`](WriteError::Unknown) the call may be repeated with the same turn.
+    pub async fn put_in(&self, turn: Turn, block: Block) -> Result<Written, WriteError> {
+        let written = self.shared.writer.put(&self.shared.reader, Some(turn), block).await?;
+        self.shared.reader.freshness.returned(written.position);
+        Ok(written)
+    }
+
+    /// Puts blocks concurrently as commands of a session: the first in `turn`, the others in the turns behind.
+    pub async fn put_many_in(&self, turn: Turn, blocks: Vec<Block>) -> Vec<Result<Written, WriteError>> {
+        self.put_all(Some(turn), blocks).await
+    }
+
+    /// The block, or `None` if absent at the requested consistency.
+    ///
+    /// The bytes always hash to the multihash.
+    ///
+    /// # Errors
+    /// See [`ReadError`]; no error ever means that the block is absent.
+    pub async fn get(
+        &self,
+        multihash: Multihash,
+        consistency: Consistency,
+    ) -> Result<Answer<Option<Block>>, ReadError> {
+        self.shared.gets.fetch_add(1, Ordering::Relaxed);
+        self.shared.reader.get(multihash, consistency).await
+    }
+
+    /// Gets blocks concurrently, in the order asked.
+    ///
+    /// The presence of all blocks is as of one moment, and costs at most one read index. A present but unreadable block
+    /// has an error of its own.
+    ///
+    /// # Errors
+    /// As [`get`](Self::get).
+    pub async fn get_many(
+        &self,
+        multihashes: Vec<Multihash>,
+        consistency: Consistency,
+    ) -> Result<Answer<Vec<Result<Option<Block>, ReadError>>>, ReadError> {
+        let batch = self.batch(multihashes.clone(), consistency).await?;
+        let read = batch.read_all().await;
+        let Answer { value: present, position } = batch.finish().await?;
+        let value = multihashes.into_iter().zip(read).zip(present).map(|((multihash, read), is_present)| match read {
+            _ if !is_present => Ok(None),
+            Ok(None) => Err(ReadError::NoCopy { multihash }),
+            read => read,
+        });
+        Ok(Answer { value: value.collect(), position })
+    }
+
+    /// Looks up several blocks at once; the caller reads their bytes as memory allows.
+    ///
+    /// See [`ReadBatch`].
+    ///
+    /// # Errors
+    /// As [`get`](Self::get).
+    pub async fn batch(&self, multihashes: Vec<Multihash>, consistency: Consistency) -> Result<ReadBatch, ReadError> {
+        self.shared.gets.fetch_add(multihashes.len() as u64, Ordering::Relaxed);
+        ReadBatch::begin(self.shared.reader.clone(), multihashes, consistency).await
+    }
+
+    /// Whether this node lists all the blocks, and its store has a copy of each with the right checksum.
+    ///
+    /// Reads the copies, but takes no read index: only a [batch](Self::batch) tells whether the blocks are present.
+    /// False proves no damage: a block may not be stored yet, the store may keep no checksums, or too many checks may be
+    /// under way.
+    pub async fn has_intact_copies(&self, multihashes: &[Multihash]) -> bool {
+        self.shared.reader.has_intact_copies(multihashes).await
+    }
+
+    /// Deletes a block: afterwards only `Local` reads may still find the block, and others as
+    /// [`Consistency::Confirmed`] allows.
+    ///
+    /// The bytes are reclaimed when the log no longer needs them. The content of a reference is never deleted, so in a
+    /// cluster with references, the call waits while an incomplete pin may need the block.
+    ///
+    /// # Errors
+    /// As [`put`](Self::put). Dropping the future leaves the outcome open.
+    #[doc(alias = "append_entry")]
+    pub async fn delete(&self, multihash: Multihash) -> Result<Written, WriteError> {
+        self.prepare_deletion(&[multihash]).await?;
+        self.delete_prepared(None, multihash).await
+    }
+
+    /// Deletes blocks concurrently, with separate results in the order given.
+    pub async fn delete_many(&self, multihashes: Vec<Multihash>) -> Vec<Result<Written, WriteError>> {
+        if let Err(error) = self.prepare_deletion(&multihashes).await {
+            return vec![Err(error); multihashes.len()];
+        }
+        let delete = |multihash| self.delete_prepared(None, multihash);
+        stream::iter(multihashes).map(delete).buffered(SIDE_BY_SIDE_MAX).collect().await
+    }
+
+    /// Deletes a block as the command `turn` of a session.
+    ///
+    /// # Errors
+    /// As [`put_in`](Self::put_in).
+    pub async fn delete_in(&self, turn: Turn, multihash: Multihash) -> Result<Written, WriteError> {
+        self.prepare_deletion(&[multihash]).await?;
+        self.delete_prepared(Some(turn), multihash).await
+    }
+
+    /// Deletes blocks concurrently as commands of a session, numbered like [`put_many_in`](Self::put_many_in).
+    pub async fn delete_many_in(&self, turn: Turn, multihashes: Vec<Multihash>) -> Vec<Result<Written, WriteError>> {
+        if let Err(error) = self.prepare_deletion(&multihashes).await {
+            return vec![Err(error); multihashes.len()];
+        }
+        let delete = |(number, multihash)| self.delete_prepared(Some(turn.plus(number)), multihash);
+        stream::iter((0..).zip(multihashes)).map(delete).buffered(SIDE_BY_SIDE_MAX).collect().await
+    }
+
+    /// Deletes a block after [`prepare_deletion`](Self::prepare_deletion), which a batch needs only once.
+    async fn delete_prepared(&self, turn: Option<Turn>, multihash: Multihash) -> Result<Written, WriteError> {
+        let written = self.shared.writer.delete(turn, multihash).await?;
+        self.shared.reader.freshness.returned(written.position);
+        Ok(written)
+    }
+
+    /// A page of at most `limit` (1 to 1,000) visible blocks after `after`, in the order of multihashes.
+    ///
+    /// Successive pages contain every block exactly once that is present throughout; together they are no snapshot.
+    /// Carry the position of a page into the next call.
+    ///
+    /// # Errors
+    /// As [`get`](Self::get).
+    pub async fn list(
+        &self,
+        after: Option<Multihash>,
+        limit: usize,
+        consistency: Consistency,
+    ) -> Result<Answer<ListPage>, ReadError> {
+        self.shared.reader.list(after, limit, consistency).await
+    }
+
+    /// How many blocks are visible, and their bytes, as of the answer's position.
+    ///
+    /// # Errors
+    /// As [`get`](Self::get).
+    pub async fn count(&self, consistency: Consistency) -> Result<Answer<Count>, ReadError> {
+        self.shared.reader.count(consistency).await
+    }
+
+    /// Times of the stages of client puts at this node since the start.
+    ///
+    /// `put` is a whole put. `room` is the wait while too much was being put. `copies` ends when a majority has the
+    /// bytes on disk (not for inlined blocks), `entry` when a majority has the log entry on disk and this node has
+    /// applied it.
+    /// `block_write` and `log_write` are the node's own synced writes, for puts through any node.
+    #[must_use]
+    pub fn put_times(&self) -> PutTimes {
+        self.shared.put_timer.times()
+    }
+
+    /// Sets whether blocks of 513 bytes to 4 KiB ride in the log even while 48 or more writes are under way through this node.
+    ///
+    /// Off by default. An inlined block is written three times instead of once, but blocks of about 1 KiB are put faster that
+    /// way. `NodeLimits::inline_bytes_max` limits the length in any case.
+    pub fn set_inline_under_load(&self, is_on: bool) {
+        self.shared.writer.inlining.keep_short(is_on);
+    }
+
+    /// About how many bytes of any blocks the peers have received from this node; only growth has a meaning.
+    ///
+    /// `None` unless a put of one of these blocks still waits for transfers to peers after the time of a request.
+    #[must_use]
+    pub fn put_progress(&self, multihashes: &[Multihash]) -> Option<u64> {
+        let transport = &self.shared.transport;
+        self.shared.writer.late_puts.has_any(multihashes).then(|| {
+            transport.peers().iter().map(|peer| transport.bulk_bytes_delivered(peer.node)).fold(0, u64::saturating_add)
+        })
+    }
+
+    /// The number of blocks that callers asked this node for since the start, found or not.
+    #[must_use]
+    pub fn gets(&self) -> u64 {
+        self.shared.gets.load(Ordering::Relaxed)
+    }
+
+    /// The length limit for blocks at this node.
+    #[must_use]
+    pub fn block_limits(&self) -> BlockLimits {
+        self.shared.writer.block_limits()
+    }
+}
+
+// Writes in the node's own sessions, for callers without a session: each takes effect once across a change of leader.
+impl Node {
+    /// Puts blocks like [`put_many`](Self::put_many), in a session of the node.
+    ///
+    /// After a change of leader the node repeats the puts, and each takes effect once. An outcome stays
+    /// [unknown](WriteError::Unknown) only if no leader answers within the time of a request.
+    pub async fn put_many_once(&self, blocks: Vec<Block>) -> Vec<Result<Written, WriteError>> {
+        let (node, count) = (self.clone(), blocks.len());
+        let written = driven(async move { node.put_in_own_session(&node.shared.put_session, blocks).await }).await;
+        written.unwrap_or_else(|error| vec![Err(error); count])
+    }
+
+    pub(crate) async fn put_in_own_session(
+        &self,
+        own: &OwnSession,
+        blocks: Vec<Block>,
+    ) -> Vec<Result<Written, WriteError>> {
+        let mut results = vec![Err(WriteError::SessionExpired); blocks.len()];
+        for (blocks, results) in blocks.chunks(TURNS_MAX).zip(results.chunks_mut(TURNS_MAX)) {
+            let is_due = |result: &Result<Written, WriteError>| *result == Err(WriteError::SessionExpired);
+            while results.iter().any(is_due) {
+                let due = blocks.iter().cloned().zip(&mut *results).filter(|(_, result)| is_due(result));
+                let (blocks, places): (Vec<Block>, Vec<_>) = due.unzip();
+                let written = match self.own_session(own).await {
+                    Ok(register) => {
+                        let begun = register.begin(blocks.len()).await;
+                        let written = self.put_many_in(begun.turn(), blocks).await;
+                        written
+                            .iter()
+                            .filter_map(|written| written.as_ref().err())
+                            .for_each(|error| register.note(error));
+                        written
+                    }
+                    Err(error) => vec![Err(error); blocks.len()],
+                };
+                places.into_iter().zip(written).for_each(|(place, written)| *place = written);
+            }
+        }
+        results
+    }
+
+    /// Deletes a block like [`delete`](Self::delete), once, as [`put_many_once`](Self::put_many_once) puts.
+    ///
+    /// # Errors
+    /// See [`WriteError`].
+    pub async fn delete_once(&self, multihash: Multihash) -> Result<Written, WriteError> {
+        self.prepare_deletion(&[multihash]).await?;
+        self.command_once(None, Command::Delete { multihash }).await
+    }
+
+    /// Carries out a command in the caller's turn, or in a turn of the node.
+    pub(crate) async fn command_once(&self, turn: Option<Turn>, command: Command) -> Result<Written, WriteError> {
+        Ok(self.once(turn, command.into()).await?.settled.into())
+    }
+
+    /// Like [`command_once`](Self::command_once), for a request command.
+    pub(crate) async fn request(
+        &self,
+        turn: Option<Turn>,
+        command: RequestCommand,
+    ) -> Result<(GraphOutcome, Position), WriteError> {
+        let done = self.once(turn, command.clone().into()).await?;
+        if matches!(done.graph, Some(GraphOutcome::ReferenceMoved | GraphOutcome::Published)) {
+            self.record_reference_time(command.clone(), done.settled.position).await;
+            self.hold_changed_reference(command).await;
+        }
+        done.graph.map(|outcome| (outcome, done.settled.position)).ok_or_else(foreign_outcome)
+    }
+
+    pub(crate) fn once(&self, turn: Option<Turn>, command: AnyCommand) -> BoxFuture<'_, Result<Done, WriteError>> {
+        Box::pin(async move {
+            let node = self.clone();
+            let done = match turn {
+                Some(_) => self.shared.writer.run_in(turn, command).await?,
+                None => driven(async move { node.run_in_own_session(command).await }).await??,
+            };
+            self.shared.reader.freshness.returned(done.settled.position);
+            Ok(done)
+        })
+    }
+
+    async fn run_in_own_session(&self, command: AnyCommand) -> Result<Done, WriteError> {
+        loop {
+            let register = self.own_session(&self.shared.command_session).await?;
+            let begun = register.begin(1).await;
+            let done = self.shared.writer.run_in(Some(begun.turn()), command.clone()).await;
+            match done.inspect_err(|error| register.note(error)) {
+                Err(WriteError::SessionExpired) => {}
+                done => return done,
+            }
+        }
+    }
+
+    /// The current session, or a new one.
+    pub(crate) async fn own_session(&self, own: &OwnSession) -> Result<Arc<Register>, WriteError> {
+        let mut own = timeout(self.shared.request_timeout, own.lock()).await.map_err(|_| self.unwritten())?;
+        if let Some(register) = own.as_ref().filter(|register| register.is_usable()) {
+            return Ok(Arc::clone(register));
+        }
+        match Box::pin(self.open_session()).await {
+            Ok(session) => Ok(Arc::clone(own.insert(Arc::new(Register::new(session))))),
+            // The caller's write hasn't begun.
+            Err(WriteError::Unknown { .. }) => Err(self.unwritten()),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// The error of a write that didn't begin, because a read before has failed.
+    pub(crate) fn unread(&self, error: &ReadError) -> WriteError {
+        if matches!(error, ReadError::Stopping) { WriteError::Stopping } else { self.unwritten() }
+    }
+
+    pub(crate) fn unwritten(&self) -> WriteError {
+        let leader = self.current_leader();
+        let reason = if leader.is_none() { Obstacle::NoLeader } else { Obstacle::LeaderChanging };
+        WriteError::NotProposed { within: self.shared.request_timeout, reason, leader }
+    }
+}
+
+/// Runs a write in a task that ends with the caller's future. A caller that isn't polled, such as the request of a slow
+/// HTTP client, would otherwise keep its turn open, and soon stall all writes of the session.
+pub(crate) async fn driven<T: Send + 'static>(
+    write: impl Future<Output = T> + Send + 'static,
+) -> Result<T, WriteError> {
+    let ended = runtime::spawn(write).abort_on_drop().await;
+    ended.map_err(|_| WriteError::Unknown { reason: "the node stopped while the write was under way" })
+}
+
+pub(crate) const fn foreign_outcome() -> WriteError {
+    WriteError::Unknown { reason: "the answer is the outcome of another command" }
+}
+
+/// Puts of one call that take their turns together: a small part of what a session allows.
+const TURNS_MAX: usize = 256;

@@ -1,0 +1,485 @@
+//! Garbage collection, and the imports that protect blocks from it.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+
+use blockraft_blocks::Multihash;
+use blockraft_catalog::{
+    AsOf, CatalogReader, ClusterVersion, Command, EndImportOutcome, GraphCommand, GraphOutcome, ImportHolder,
+    KeepImportOutcome, Names, Owner, RequestCommand, RowPage, Waste,
+};
+use blockraft_node_core::member::consistency::Consistency;
+use blockraft_node_core::member::write_error::WriteError;
+use blockraft_protocol::client::OpenImport;
+use blockraft_protocol::client::graph::Sweep;
+use blockraft_types::{ImportId, LogIndex, Turn};
+use futures::future::BoxFuture;
+use tokio::time::sleep;
+use tracing::{info, warn};
+
+use crate::answer::{Answer, Written};
+use crate::gc::collection::Survey;
+use crate::gc::collection_policy::CollectionPolicy;
+use crate::gc::import::{Import, ImportError};
+use crate::gc::sweep::{CollectError, Collected};
+use crate::node::Node;
+use crate::node::blocks::foreign_outcome;
+use crate::read::read_error::ReadError;
+use crate::request_record::{Log, RequestRecord};
+use crate::runtime;
+use crate::write::writer::Writer;
+
+impl Node {
+    /// Counts the blocks that [`collect`](Self::collect) would take on the same page.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub async fn collectable(&self, after: Option<Multihash>, limit: usize) -> Result<Collected, ReadError> {
+        let page = self.shared.reader.collectable(after, limit, Consistency::Linearizable).await?.value;
+        let bytes = page.rows.iter().map(|(_, row)| u64::from(row.length)).sum();
+        Ok(Collected { blocks: page.rows.len() as u64, bytes, next: page.next })
+    }
+
+    /// Makes unpinned blocks invisible, on a page of at most `limit` rows of the listing behind `after`.
+    ///
+    /// Writes go on meanwhile. **Every block that isn't pinned goes**, also a block put a moment ago. Blocks stay that
+    /// were put or found while a still open [import](Self::open_import) was open. While an import from before the
+    /// first collection is open, or a large pin takes hold of its blocks, nothing is deleted. The blocks of a small
+    /// incomplete pin stay, and so does the current content of every reference.
+    ///
+    /// # Errors
+    /// See [`CollectError`].
+    pub async fn collect(&self, after: Option<Multihash>, limit: usize) -> Result<Collected, CollectError> {
+        self.collect_page(after, self.page_to_collect(after, limit).await?).await
+    }
+
+    /// Collects a page like [`collect`](Self::collect). Also counts the spared blocks, and names the removed ones.
+    ///
+    /// # Errors
+    /// See [`CollectError`].
+    pub async fn sweep(
+        &self,
+        after: Option<Multihash>,
+        limit: usize,
+    ) -> Result<Answer<(Sweep, Vec<Multihash>)>, CollectError> {
+        self.sweep_page(after, self.page_to_collect(after, limit).await?).await
+    }
+
+    async fn sweep_page(
+        &self,
+        after: Option<Multihash>,
+        page: AsOf<RowPage>,
+    ) -> Result<Answer<(Sweep, Vec<Multihash>)>, CollectError> {
+        let (unpinned, mut sweep, mut removed) = (page.value.rows.clone(), Sweep::default(), Vec::new());
+        let collected = self.collect_page(after, page).await?;
+        sweep.next = collected.next;
+        // A lower count needs a look at the rows: blocks were spared, or a leader change repeated the command.
+        let is_complete = collected.blocks == unpinned.len() as u64;
+        let names = if is_complete { Vec::new() } else { unpinned.iter().map(|(name, _)| *name).collect() };
+        let look = move |rows: &CatalogReader<_>| rows.visible_many(&names);
+        let left = self.shared.reader.look_up(Consistency::Linearizable, look).await;
+        let Answer { value: left, position } =
+            left.map_err(|_| WriteError::Unknown { reason: "counting the collected blocks failed" })?;
+        let mut left = left.into_iter();
+        for (name, row) in unpinned {
+            if left.next().flatten().is_some() {
+                sweep.spared_blocks += 1;
+                sweep.spared_bytes += u64::from(row.length);
+            } else {
+                sweep.blocks += 1;
+                sweep.bytes += u64::from(row.length);
+                removed.push(name);
+            }
+        }
+        Ok(Answer { value: (sweep, removed), position })
+    }
+
+    /// An unpin that a failover interrupts returns while its pin still holds blocks. The first page finishes such pins.
+    async fn page_to_collect(&self, after: Option<Multihash>, limit: usize) -> Result<AsOf<RowPage>, ReadError> {
+        if after.is_none() {
+            let pins = self.shared.reader.releasing_pins().await?;
+            self.give_back(pins.value, pins.position).await;
+        }
+        self.shared.reader.collectable(after, limit, Consistency::Linearizable).await
+    }
+
+    fn collect_page(
+        &self,
+        after: Option<Multihash>,
+        AsOf { position, value: page }: AsOf<RowPage>,
+    ) -> BoxFuture<'_, Result<Collected, CollectError>> {
+        Box::pin(async move {
+            let names: Vec<Multihash> = page.rows.iter().map(|(multihash, _)| *multihash).collect();
+            if names.is_empty() && after.is_some() {
+                return Ok(Collected { next: page.next, ..Collected::default() });
+            }
+            if !names.is_empty() {
+                self.hold_all_references().await?;
+            }
+            let unneeded =
+                self.shared.reader.unneeded(names.into_iter().collect()).await?.ok_or(CollectError::Pinning)?;
+            // A page has no more rows than a command has names. The first page makes a command in any case: imports that
+            // are opened later then protect only what they find.
+            let names = Names::new(Vec::from_iter(unneeded)).unwrap_or_default();
+            // A block that is put again after this look stays.
+            let command = GraphCommand::CollectOlder { names, before: position.index.next() };
+            match self.graph_command(command).await?.0 {
+                GraphOutcome::Collected { blocks, bytes } => {
+                    Ok(Collected { blocks: blocks.into(), bytes, next: page.next })
+                }
+                GraphOutcome::CollectionHeld => {
+                    let is_suspect = self.shared.reader.read_aside(CatalogReader::is_suspect).await?;
+                    Err(if is_suspect { CollectError::Suspect } else { CollectError::Held })
+                }
+                _ => Err(foreign_outcome().into()),
+            }
+        })
+    }
+}
+
+impl Node {
+    /// Sets whether and how fast this node collects blocks while it leads. Use the same policy on all nodes.
+    pub fn set_collection_policy(&self, policy: CollectionPolicy) {
+        *self.shared.collection.policy.lock() = policy;
+    }
+
+    /// The policy of this node.
+    #[must_use]
+    pub fn collection_policy(&self) -> CollectionPolicy {
+        *self.shared.collection.policy.lock()
+    }
+
+    /// The time since this node began to count the age of blocks. No block is known to be older.
+    #[must_use]
+    pub fn ages_known_for(&self) -> Duration {
+        self.shared.collection.begun.elapsed()
+    }
+
+    /// Counts the unpinned blocks on a page of at most `limit` rows of the listing behind `after`.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub async fn survey(&self, after: Option<Multihash>, limit: usize) -> Result<Survey, ReadError> {
+        let page = self.shared.reader.collectable(after, limit, Consistency::Linearizable).await?.value;
+        let before = self.shared.collection.old_before();
+        let mut survey = Survey::default();
+        survey.unpinned.next = page.next;
+        for (_, row) in page.rows {
+            survey.unpinned.blocks += 1;
+            survey.unpinned.bytes += u64::from(row.length);
+            if row.created.index < before {
+                survey.old_blocks += 1;
+                survey.old_bytes += u64::from(row.length);
+            }
+        }
+        Ok(survey)
+    }
+}
+
+impl Node {
+    /// Names the pin behind this node's last [`CollectError::Pinning`], and the command that
+    /// ends the pause. `None` if that pin is gone, or a collection has succeeded since.
+    pub async fn collection_pause(&self) -> Option<String> {
+        self.shared.reader.pause_advice().await
+    }
+}
+
+impl Node {
+    /// Opens an import.
+    ///
+    /// Dropping the future may leave an unused import, which expires in time.
+    ///
+    /// # Errors
+    /// See [`ImportError`].
+    pub async fn open_import(&self) -> Result<Import, ImportError> {
+        Ok(self.kept(self.open_import_for(ImportHolder::Client, None).await?))
+    }
+
+    /// Opens an import as the command `turn` of a session. The caller [keeps](Self::keep_import) the import open.
+    ///
+    /// # Errors
+    /// See [`ImportError`].
+    pub async fn open_import_in(&self, turn: Turn) -> Result<ImportId, ImportError> {
+        self.open_import_for(ImportHolder::Client, Some(turn)).await
+    }
+
+    pub(crate) async fn open_import_for(
+        &self,
+        holder: ImportHolder,
+        turn: Option<Turn>,
+    ) -> Result<ImportId, ImportError> {
+        match self.request(turn, RequestCommand::OpenImport(holder)).await?.0 {
+            GraphOutcome::ImportOpened { import } => Ok(import),
+            GraphOutcome::ImportsFull => Err(ImportError::TooMany),
+            _ => Err(foreign_outcome().into()),
+        }
+    }
+
+    /// The open imports of the cluster, the oldest first.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub async fn imports(&self) -> Result<Answer<Vec<OpenImport>>, ReadError> {
+        let Answer { value, position } =
+            self.shared.reader.look_up(Consistency::Linearizable, CatalogReader::imports).await?;
+        Ok(Answer { value: value.iter().map(|(id, _)| self.shared.leases.describe(id)).collect(), position })
+    }
+
+    /// Keeps an import open for another lease, whichever node opened the import.
+    ///
+    /// An [`Import`] does so by itself. The call is for servers whose clients hold imports.
+    ///
+    /// # Errors
+    /// See [`ImportError`].
+    pub async fn keep_import(&self, import: ImportId) -> Result<Written, ImportError> {
+        let (written, _) = self.command(Command::KeepImport { import }).await?;
+        match KeepImportOutcome::try_from(written.outcome).map_err(WriteError::from)? {
+            KeepImportOutcome::Kept => Ok(written),
+            KeepImportOutcome::Expired => Err(ImportError::Expired),
+        }
+    }
+
+    /// Ends an import, whichever node opened the import.
+    ///
+    /// # Errors
+    /// See [`ImportError`].
+    pub async fn end_import(&self, import: ImportId) -> Result<Written, ImportError> {
+        self.end_import_once(None, import).await
+    }
+
+    /// Ends an import as the command `turn` of a session.
+    ///
+    /// # Errors
+    /// See [`ImportError`].
+    pub async fn end_import_in(&self, turn: Turn, import: ImportId) -> Result<Written, ImportError> {
+        self.end_import_once(Some(turn), import).await
+    }
+
+    async fn end_import_once(&self, turn: Option<Turn>, import: ImportId) -> Result<Written, ImportError> {
+        let written = self.command_once(turn, Command::EndImport { import }).await?;
+        match EndImportOutcome::try_from(written.outcome).map_err(WriteError::from)? {
+            EndImportOutcome::Ended => Ok(written),
+            EndImportOutcome::Expired => Err(ImportError::Expired),
+        }
+    }
+
+    /// Keeps an open import from now on.
+    pub(crate) fn kept(&self, id: ImportId) -> Import {
+        let lease = self.shared.leases.of(ImportHolder::of(id));
+        let keeper = runtime::spawn(keep(self.shared.writer.clone(), lease, id));
+        Import { node: self.clone(), id, keeper }
+    }
+}
+
+// Limits the disk space that an owner uses outside its quota, whether or not continuous GC is on.
+//
+// The catalog records an *origin* for each block that an owner with a quota adds, until anybody else stores the block.
+// While such a block is neither pinned nor charged, it is that owner's garbage. Open imports, incomplete pins and the
+// catalog alarm protect it as usual. Any client's import can therefore delay the deletion, so an owner is refused for its
+// garbage only at a much higher limit. The thresholds are not part of the replicated rules.
+impl Node {
+    /// No garbage is over the limit while all owners together have at most `shared_bytes`.
+    pub(crate) async fn waste_level(&self, owner: &Owner, shared_bytes: u64) -> Result<WasteLevel, ReadError> {
+        let (quota, waste) = self.quota_and_waste(owner).await?;
+        // Unpinning resets a block's age only after the cluster's first GC command, so that command comes early.
+        let needs_ages = quota < waste.garbage_bytes && self.shared.reader.rows.collects_since().is_none();
+        Ok(match level(quota, waste) {
+            WasteLevel::Tolerated if needs_ages => WasteLevel::High,
+            WasteLevel::GarbageOverLimit => {
+                let total = self.shared.reader.read_aside(CatalogReader::total_garbage_bytes).await?;
+                if shared_bytes < total { WasteLevel::GarbageOverLimit } else { WasteLevel::High }
+            }
+            level => level,
+        })
+    }
+
+    /// Deletes an owner's garbage, except for the newest blocks that fit in its quota. The owner may be about to pin
+    /// those, as after a failed pin or between removing a pin and adding its successor.
+    pub(crate) async fn collect_garbage_of(&self, owner: &Owner) -> Result<(), CollectError> {
+        let (reader, mut after) = (&self.shared.reader, None);
+        self.collect_nothing().await?;
+        // A lagging replica would overlook incomplete pins.
+        reader.look_up(Consistency::Linearizable, CatalogReader::cluster_version).await?;
+        let Some(through) = self.excess_through(owner).await? else { return Ok(()) };
+        loop {
+            let name = owner.clone();
+            let AsOf { position, value: RowPage { mut rows, next } } =
+                reader.read_aside(move |rows| rows.garbage(&name, after)).await?;
+            // The catalog would spare the blocks of imports too. Leaving them out saves log entries.
+            let imports = reader.read_aside(CatalogReader::imports).await?.value;
+            let through = imports.iter().map(|(import, _)| import.opened.previous()).fold(through, Ord::min);
+            rows.retain(|(_, row)| row.created.index <= through);
+            if !rows.is_empty() {
+                self.delete_garbage(owner, after, AsOf { position, value: RowPage { rows, next } }).await?;
+                // The next check has to see the deletion.
+                reader.look_up(Consistency::Linearizable, CatalogReader::cluster_version).await?;
+            }
+            after = next;
+            if after.is_none() {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Like [`sweep`](Self::sweep), but deletes only the owner's unpinned uploads that nobody else has stored. That frees
+    /// their quota.
+    #[doc(hidden)]
+    pub async fn sweep_uploads_of(
+        &self,
+        owner: &Owner,
+        after: Option<Multihash>,
+    ) -> Result<(Sweep, Vec<Multihash>), CollectError> {
+        if after.is_none() {
+            // The usage that an earlier release has recorded is converted with the cluster version.
+            self.require_version(ClusterVersion::NEWEST).await?;
+            let record = self.owner(owner, Consistency::Linearizable).await?.value;
+            if record.is_none_or(|record| record.usage.uploaded_blocks == 0) {
+                return Ok((Sweep::default(), Vec::new()));
+            }
+            self.collect_nothing().await?;
+        }
+        let owner = owner.clone();
+        let read = self.shared.reader.look_up(Consistency::Linearizable, move |rows| {
+            rows.sole_uploads(&owner, after).map(|page| AsOf { position: page.position, value: page })
+        });
+        let page = read.await?.value;
+        Ok(Box::pin(self.sweep_page(after, page)).await?.value)
+    }
+
+    /// After an empty GC command, a put protects its block from later ones. It also fails early if GC is stopped.
+    async fn collect_nothing(&self) -> Result<(), CollectError> {
+        let position = self.shared.reader.read_aside(CatalogReader::cluster_version).await?.position;
+        self.collect_page(None, AsOf { position, value: RowPage { rows: Vec::new(), next: None } }).await.map(drop)
+    }
+
+    async fn delete_garbage(
+        &self,
+        owner: &Owner,
+        after: Option<Multihash>,
+        page: AsOf<RowPage>,
+    ) -> Result<(), CollectError> {
+        let record = RequestRecord::begin(Log::Audit, None, || "owner/gc".to_owned());
+        record.by(|| "cluster".to_owned());
+        record.affects([owner]);
+        let collected = self.collect_page(after, page).await;
+        match &collected {
+            Ok(Collected { blocks, bytes, .. }) => {
+                record.about(|| [format!("{blocks} blocks"), format!("{bytes} bytes")]);
+                record.end(|| "done".to_owned());
+            }
+            // The outcome is logged as unknown.
+            Err(CollectError::Write(_)) => {}
+            Err(CollectError::Held | CollectError::Pinning | CollectError::Suspect | CollectError::Read(_)) => {
+                record.discard();
+            }
+        }
+        collected.map(drop)
+    }
+
+    /// The age, as a log index, of the newest garbage that has to be deleted.
+    async fn excess_through(&self, owner: &Owner) -> Result<Option<LogIndex>, ReadError> {
+        let (quota, waste) = self.quota_and_waste(owner).await?;
+        if level(quota, waste) == WasteLevel::Tolerated {
+            return Ok(None);
+        }
+        let room = quota.min(quota.saturating_mul(WASTE_QUOTAS_MAX).saturating_sub(waste.requested_bytes));
+        let (mut kept, mut kept_bytes, mut through, mut after) = (BTreeMap::<LogIndex, u64>::new(), 0, None, None);
+        loop {
+            let owner = owner.clone();
+            let page = self.shared.reader.read_aside(move |rows| rows.garbage(&owner, after)).await?.value;
+            for (_, row) in page.rows.iter().filter(|(_, row)| through < Some(row.created.index)) {
+                *kept.entry(row.created.index).or_default() += u64::from(row.length);
+                kept_bytes += u64::from(row.length);
+            }
+            while (room < kept_bytes || AGES_MAX < kept.len())
+                && let Some((age, bytes)) = kept.pop_first()
+            {
+                (through, kept_bytes) = (Some(age), kept_bytes - bytes);
+            }
+            after = page.next;
+            if after.is_none() {
+                return Ok(through);
+            }
+        }
+    }
+
+    /// An owner without a quota gets the largest possible one. So does an owner with a quota of 0 or below its usage: it
+    /// can add nothing, and must not lose its garbage by trying.
+    async fn quota_and_waste(&self, owner: &Owner) -> Result<(u64, Waste), ReadError> {
+        let owner = owner.clone();
+        let read =
+            self.shared.reader.read_aside(move |rows| Ok((rows.owner(&owner)?.value, rows.waste(&owner)?.value)));
+        let (record, waste) = read.await?;
+        let quota = record.and_then(|record| record.quota.filter(|quota| record.usage.bytes().max(1) <= *quota));
+        Ok((quota.unwrap_or(u64::MAX), waste))
+    }
+}
+
+/// Keeps an import open until it has ended or expired, or the node has stopped.
+async fn keep(writer: Writer, lease: Duration, import: ImportId) {
+    let period = lease / KEPT_PER_LEASE;
+    let mut pause = period;
+    loop {
+        sleep(pause).await;
+        // A backlog of puts may outlast the lease.
+        let kept = writer.run_urgently(Command::KeepImport { import }).await;
+        pause = match kept.and_then(|written| Ok(KeepImportOutcome::try_from(written.outcome)?)) {
+            Ok(KeepImportOutcome::Kept) => period,
+            Ok(KeepImportOutcome::Expired) => return warn!(%import, "import_expired"),
+            Err(WriteError::Stopping) => return,
+            Err(error) => {
+                info!(%import, error = &error as &dyn std::error::Error, "import_not_kept");
+                PAUSE.min(period)
+            }
+        };
+    }
+}
+
+/// How an owner's [waste](blockraft_catalog::Waste) compares with its quota.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum WasteLevel {
+    Tolerated,
+    /// The older garbage should be deleted.
+    High,
+    /// The owner may not upload until its garbage is deleted.
+    GarbageOverLimit,
+    /// The owner may not upload until it removes incomplete pin requests.
+    RequestsOverLimit,
+}
+
+const fn level(quota: u64, waste: Waste) -> WasteLevel {
+    let waste_max = quota.saturating_mul(WASTE_QUOTAS_MAX);
+    if waste_max < waste.requested_bytes {
+        WasteLevel::RequestsOverLimit
+    } else if quota.saturating_mul(DELAYED_QUOTAS_MAX) < waste.garbage_bytes {
+        WasteLevel::GarbageOverLimit
+    } else if quota.saturating_mul(GARBAGE_QUOTAS_MAX) < waste.garbage_bytes
+        || waste_max < waste.garbage_bytes.saturating_add(waste.requested_bytes)
+    {
+        WasteLevel::High
+    } else {
+        WasteLevel::Tolerated
+    }
+}
+
+/// Renewals per lease: an election or two may come in between.
+const KEPT_PER_LEASE: u32 = 4;
+
+/// Pause after a failed renewal.
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// The tolerated garbage, in multiples of the quota. A deletion reads all of it, so it should free a large part.
+const GARBAGE_QUOTAS_MAX: u64 = 2;
+
+/// The most log entries whose garbage is kept, which bounds the memory of a deletion.
+const AGES_MAX: usize = 1 << 16;
+
+/// The most incomplete pin requests with which an owner may upload, in multiples of its quota. Garbage is deleted so that
+/// both together stay below it.
+pub(crate) const WASTE_QUOTAS_MAX: u64 = 4;
+
+/// The garbage, in multiples of the quota, with which an owner may upload while open imports or pins delay its deletion.
+pub(crate) const DELAYED_QUOTAS_MAX: u64 = 16;
+
+/// While all owners together have no more garbage, nobody is refused for it. Small quotas would be exceeded too soon.
+pub(crate) const SHARED_GARBAGE_BYTES: u64 = 4 << 30;

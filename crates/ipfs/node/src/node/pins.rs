@@ -1,0 +1,540 @@
+//! Pins, and the links of their DAGs.
+
+use core::time::Duration;
+use std::collections::{BTreeSet, HashSet};
+use std::mem;
+
+use blockraft_blocks::stand_in::StandIn;
+use blockraft_blocks::{Cid, Multihash};
+use blockraft_catalog::notes::parse_id;
+use blockraft_catalog::{
+    AsOf, CatalogReader, Command, Completeness, GradualPin, GraphCommand, GraphOutcome, Hold, Lack, Links, ListedPin,
+    Missing, NewPin, Owner, PinCursor, PinId, PinPage, PinPhase, PinRoot, PinUpdate, RequestCommand, Vertex,
+};
+use blockraft_node_core::member::consistency::Consistency;
+use blockraft_node_core::member::write_error::WriteError;
+use blockraft_protocol::client::{PinEdit, PinOptions};
+use blockraft_types::{Position, Turn};
+use futures::StreamExt;
+use futures::future::BoxFuture;
+use futures::stream::FuturesUnordered;
+use tokio::sync::SemaphorePermit;
+use tokio::task::coop::consume_budget;
+use tokio::time::{Instant, timeout, timeout_at};
+use tracing::{debug, warn};
+
+use crate::answer::{Answer, Written};
+use crate::node::Node;
+use crate::node::blocks::foreign_outcome;
+use crate::pins::attempt::refusal;
+use crate::pins::gradual_pins::{PinProgress, ReleaseProgress};
+use crate::pins::graph::{LinkError, MISSING_MAX, PinError, RELEASE_TIME_MAX, linked, unread};
+use crate::pins::linking::{LINK_READS_MAX, links_of};
+use crate::pins::options::{invalid, notes_of};
+use crate::pins::pin_set::PinSet;
+use crate::read::read_error::ReadError;
+use crate::read::reader::{LOOKED_UP_HERE_MAX, storage};
+use crate::runtime;
+
+impl Node {
+    /// The pins of the cluster.
+    #[must_use]
+    pub fn pin_set(&self) -> PinSet {
+        PinSet { node: self.clone(), owner: None, expires: None, time: None }
+    }
+}
+
+impl Node {
+    /// Records the links of a block, which a recursive [pin](Self::pin_set) follows.
+    ///
+    /// The first record stands as long as the block is visible. Raw blocks need no record. The links aren't compared
+    /// with the block's bytes: the caller decodes the block, and is trusted.
+    ///
+    /// # Errors
+    /// See [`LinkError`].
+    pub async fn link(&self, parent: Vertex, links: Links) -> Result<Written, LinkError> {
+        let (written, _) = self.command(Command::Link { parent, links }).await?;
+        linked(written)
+    }
+
+    /// Whether a recursive pin of `root` would succeed now, and otherwise the missing blocks and links.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub async fn reach(&self, root: Vertex, consistency: Consistency) -> Result<Answer<Completeness>, ReadError> {
+        self.shared.reader.reach(root, MISSING_MAX, consistency).await
+    }
+}
+
+impl Node {
+    /// Carries out a command for gradual pins or references.
+    pub(crate) async fn graph_command(&self, command: GraphCommand) -> Result<(GraphOutcome, Position), WriteError> {
+        let done = self.shared.writer.run(command).await?;
+        let position = done.settled.position;
+        self.shared.reader.freshness.returned(position);
+        done.graph.map(|outcome| (outcome, position)).ok_or_else(foreign_outcome)
+    }
+
+    /// Lets a pin take hold of its blocks, for about `time_max` and one step at least.
+    ///
+    /// Missing links are read from the blocks and recorded.
+    ///
+    /// # Errors
+    /// See [`PinError`]. The pin keeps what it holds. After [`Incomplete`](PinError::Incomplete), put the missing blocks
+    /// and call again.
+    pub async fn advance_pin(&self, pin: PinId, time_max: Duration) -> Result<PinProgress, PinError> {
+        self.advance_reading(pin, time_max, READ_TIME_MAX).await
+    }
+
+    /// Like [`advance_pin`](Self::advance_pin). A stuck pin takes the next step after `read_time_max`, as soon as the
+    /// links of one more block are recorded.
+    pub(crate) fn advance_reading(
+        &self,
+        pin: PinId,
+        time_max: Duration,
+        read_time_max: Duration,
+    ) -> BoxFuture<'_, Result<PinProgress, PinError>> {
+        Box::pin(async move {
+            let deadline = Instant::now() + time_max;
+            loop {
+                let (outcome, position) = self.graph_command(GraphCommand::AdvancePin { pin }).await?;
+                let wanted = match outcome {
+                    GraphOutcome::PinComplete => {
+                        let position = Box::pin(self.measure_pin(pin, position, MEASURE_TIME_MAX)).await;
+                        return Ok(PinProgress::Complete { position });
+                    }
+                    GraphOutcome::PinGoesOn { wanted } => {
+                        // Otherwise a step per thousand vertices would be in vain until the pin is stuck again.
+                        let next = self.shared.reader.lacking_next(pin, position.index).await?;
+                        self.record_below(unread(&next), Instant::now() + READ_TIME_MAX).await?;
+                        wanted
+                    }
+                    GraphOutcome::PinStuck { lacking } => {
+                        self.record_lacking(pin, position, read_time_max).await?;
+                        lacking
+                    }
+                    GraphOutcome::PinAbsent | GraphOutcome::PinReleased => return Err(PinError::Gone { pin }),
+                    GraphOutcome::OverQuota => return Err(PinError::OverQuota),
+                    _ => return Err(foreign_outcome().into()),
+                };
+                if deadline <= Instant::now() {
+                    return Ok(PinProgress::GoesOn { wanted, position });
+                }
+            }
+        })
+    }
+
+    /// Records the links that a stuck pin lacks, for about `time_max`.
+    ///
+    /// # Errors
+    /// [`PinError::Incomplete`] if only blocks are missing.
+    async fn record_lacking(&self, pin: PinId, position: Position, time_max: Duration) -> Result<(), PinError> {
+        let (mut missing, mut after, mut has_read) = (Vec::new(), None, false);
+        let deadline = Instant::now() + time_max;
+        loop {
+            let page = self.shared.reader.lacking(pin, after, position.index).await?;
+            let absent = page.items.iter().filter(|missing| missing.lack == Lack::Block);
+            missing.extend(absent.take(MISSING_MAX - missing.len()));
+            let unread = unread(&page.items);
+            has_read |= !unread.is_empty();
+            self.record_below(unread, deadline).await?;
+            if has_read && deadline <= Instant::now() {
+                return Ok(());
+            }
+            after = page.next;
+            if after.is_none() {
+                break;
+            }
+        }
+        // Without anything missing, the last parts have come since the step.
+        if has_read || missing.is_empty() { Ok(()) } else { Err(PinError::Incomplete { missing, position }) }
+    }
+
+    /// Begins to give back all blocks of a pin, and goes on for about `time_max`.
+    ///
+    /// The leader finishes a release that takes longer.
+    ///
+    /// # Errors
+    /// See [`WriteError`]. The call may be repeated after any error.
+    pub async fn release_pin(&self, pin: PinId, time_max: Duration) -> Result<ReleaseProgress, WriteError> {
+        let deadline = Instant::now() + time_max;
+        let mut command = GraphCommand::ReleasePin { pin };
+        loop {
+            let (outcome, position) = self.graph_command(command).await?;
+            match outcome {
+                GraphOutcome::PinAbsent | GraphOutcome::PinReleased => {
+                    return Ok(ReleaseProgress::Released { position });
+                }
+                GraphOutcome::PinReleasing | GraphOutcome::PinGoesOn { .. } => {}
+                _ => return Err(foreign_outcome()),
+            }
+            if deadline <= Instant::now() {
+                return Ok(ReleaseProgress::GoesOn { position });
+            }
+            command = GraphCommand::AdvancePin { pin };
+        }
+    }
+
+    /// The record of a gradual pin, with its progress; `None` after its release.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub async fn gradual_pin(
+        &self,
+        pin: PinId,
+        consistency: Consistency,
+    ) -> Result<Answer<Option<GradualPin>>, ReadError> {
+        self.shared.reader.look_up(consistency, move |rows| rows.gradual_pin(&pin)).await
+    }
+
+    /// Lists the missing blocks and links that keep a gradual pin from its completion.
+    ///
+    /// A pin with vertices ahead may lack more than it knows.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub async fn missing_for_pin(
+        &self,
+        pin: PinId,
+        after: Option<Vertex>,
+        limit: usize,
+        consistency: Consistency,
+    ) -> Result<Answer<PinPage<Missing, Vertex>>, ReadError> {
+        self.shared.reader.look_up(consistency, move |rows| rows.lacking(&pin, after, limit)).await
+    }
+
+    /// Lists all pins with their names and their progress, also pins that are being released.
+    ///
+    /// A page may be empty without being the last.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub async fn all_pins(
+        &self,
+        after: Option<PinCursor>,
+        limit: usize,
+        consistency: Consistency,
+    ) -> Result<Answer<PinPage<ListedPin, PinCursor>>, ReadError> {
+        self.shared.reader.look_up(consistency, move |rows| rows.pins(after, limit)).await
+    }
+
+    /// Lists the gradual pins that hold a block.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub async fn holders(
+        &self,
+        multihash: Multihash,
+        after: Option<Hold>,
+        limit: usize,
+        consistency: Consistency,
+    ) -> Result<Answer<PinPage<Hold, Hold>>, ReadError> {
+        self.shared.reader.look_up(consistency, move |rows| rows.holders(&multihash, after, limit)).await
+    }
+}
+
+impl Node {
+    /// Changes the expiry, metadata or owner of a pin of `owner`, with an operator's rights. Extent, name and spelling of
+    /// `options` select the pin. Tells whether there is such a pin.
+    ///
+    /// # Errors
+    /// See [`PinError`].
+    pub async fn edit_pin_in(
+        &self,
+        turn: Option<Turn>,
+        owner: Option<&Owner>,
+        root: &Cid,
+        options: &PinOptions,
+        edit: &PinEdit,
+    ) -> Result<Answer<bool>, PinError> {
+        let id = edit
+            .id
+            .as_deref()
+            .map(|id| parse_id(id).ok_or_else(|| invalid("a pin id has the form 123.0")))
+            .transpose()?;
+        let pins = PinSet { owner: owner.cloned(), ..self.pin_set() };
+        let NewPin { root, mode, name, is_exact, .. } = pins.existing(root, options, id).await?;
+        let root = if is_exact { root } else { PinRoot::any(root.vertex()) };
+        let mut update = PinUpdate::new(pins.owner, root, mode, name);
+        (update.id, update.expires) = (id, edit.expires);
+        update.meta = edit.meta.as_deref().map(notes_of).transpose()?;
+        if let Some(owner) = &edit.owner {
+            update.new_owner = Some(owner.as_deref().map(Owner::new).transpose().map_err(invalid)?);
+        }
+        match self.pin_set().request(turn, RequestCommand::UpdatePin(Box::new(update))).await? {
+            (GraphOutcome::Done, position) => Ok(Answer { value: true, position }),
+            (GraphOutcome::PinAbsent, position) => Ok(Answer { value: false, position }),
+            (GraphOutcome::OtherNotes, _) => {
+                Err(invalid("the new owner already has a pin with this CID and name; remove one of the two"))
+            }
+            (GraphOutcome::PinIncomplete, _) => {
+                Err(invalid("this pin of an early release can't be changed; add a new pin with these values"))
+            }
+            (outcome, _) => Err(refusal(outcome)),
+        }
+    }
+}
+
+impl Node {
+    /// Takes the steps of those pins that are being released as of `position`, for a moment. The leader does the rest,
+    /// also after a failure. Returns the position of the last step.
+    pub(crate) async fn give_back(&self, pins: Vec<PinId>, mut position: Position) -> Position {
+        let steps = async {
+            for pin in pins {
+                let found = self.gradual_pin(pin, Consistency::Confirmed { at_least: position }).await?.value;
+                let mut goes_on = found.is_some_and(|found| found.phase == PinPhase::Releasing);
+                while goes_on {
+                    let (outcome, step) = self.graph_command(GraphCommand::AdvancePin { pin }).await?;
+                    (goes_on, position) = (matches!(outcome, GraphOutcome::PinGoesOn { .. }), step);
+                }
+            }
+            Ok::<(), PinError>(())
+        };
+        let _left_to_the_leader = timeout(RELEASE_TIME_MAX, Box::pin(steps)).await;
+        position
+    }
+}
+
+// The size of a pin that shares subgraphs with other pins.
+//
+// A pin that skipped sub-DAGs doesn't know its size, so a node computes it from the difference to a similar pin. If
+// that takes over two seconds, the request returns with a provisional size, and the leader finishes the work.
+impl Node {
+    /// Corrects the counts of a pin that is complete as of `position`, unless that takes longer than `time_max`. Returns
+    /// the position of the last change.
+    pub(crate) async fn measure_pin(&self, pin: PinId, position: Position, time_max: Duration) -> Position {
+        let (begun, closing) = (Instant::now(), self.shared.writer.closing.clone());
+        let measure = move |rows: &CatalogReader<_>| {
+            let value = rows.measure_pin(&pin, || begun.elapsed() < time_max && !closing.is_cancelled())?;
+            Ok(AsOf { position, value })
+        };
+        let measured = async {
+            let size = self.shared.reader.look_up(Consistency::Confirmed { at_least: position }, measure).await?.value;
+            let Some(size) = size else { return Ok::<_, PinError>(position) };
+            Ok(self.graph_command(GraphCommand::Request(RequestCommand::SetPinSize { pin, size })).await?.1)
+        };
+        // The pin holds its blocks in any case, and the leader measures what is left.
+        measured.await.unwrap_or_else(|error| {
+            debug!(%pin, error = &error as &dyn core::error::Error, "pin_not_measured");
+            position
+        })
+    }
+}
+
+// Walks down a stored DAG and records its links in batches, without waiting for a commit at each level.
+impl Node {
+    /// Records the links of `wanted` and of the blocks below, until `deadline`, but of one block at least. Returns the
+    /// position of the last record. This replica must have applied the puts of `wanted`.
+    ///
+    /// Blocks below `wanted` are only read ahead: the walk may skip them, and their errors just end it. The pin asks for
+    /// such a block when it gets there, so its status names the block that failed.
+    pub(crate) fn record_below(
+        &self,
+        wanted: Vec<Vertex>,
+        deadline: Instant,
+    ) -> BoxFuture<'_, Result<Position, PinError>> {
+        Box::pin(async move {
+            let mut walk = Walk {
+                node: self,
+                deadline,
+                wanted: wanted.iter().copied().collect(),
+                ahead: wanted,
+                met: HashSet::new(),
+                has_read: false,
+                has_failed: false,
+                position: Position::ZERO,
+            };
+            while !walk.ahead.is_empty() && !walk.is_over() {
+                let mut batch = Vec::new();
+                let read = walk.read(&mut batch).await;
+                walk.record(batch).await?;
+                read?;
+            }
+            Ok(walk.position)
+        })
+    }
+
+    /// The links of a block, and the position of their record if they are too wide to wait for a batch.
+    async fn links_for_batch(&self, vertex: Vertex) -> Result<Option<(Links, Option<Position>)>, PinError> {
+        // A confirmed read would renew each old block with its own log entry. `Walk::record` renews a batch at once.
+        let Some((links, wide)) = self.read_links(vertex, Consistency::Local).await? else { return Ok(None) };
+        if wide.is_none() {
+            return Ok(Some((links, None)));
+        }
+        let position = recorded_at(vertex, self.link(vertex, links.clone()).await)?;
+        Ok(position.map(|position| (links, Some(position))))
+    }
+
+    /// Reads one block and records its links; `None` if the block is gone.
+    pub(crate) async fn record_links(&self, vertex: Vertex) -> Result<Option<Position>, PinError> {
+        let Some((links, _wide)) = self.read_links(vertex, Consistency::default()).await? else { return Ok(None) };
+        recorded_at(vertex, self.link(vertex, links).await)
+    }
+
+    /// The links of a block; `None` if the block is gone. Wide links come with a permit to hold until they are recorded.
+    async fn read_links(
+        &self,
+        vertex: Vertex,
+        consistency: Consistency,
+    ) -> Result<Option<(Links, Option<SemaphorePermit<'_>>)>, PinError> {
+        // The blocks and wide links of all requests together take a bounded part of the memory.
+        let place = self.shared.link_reads.acquire().await.map_err(|_| WriteError::Stopping)?;
+        let Some(block) = self.get(vertex.multihash, consistency).await?.value else { return Ok(None) };
+        let links = if block.bytes().len() <= DECODED_HERE_BYTES_MAX {
+            links_of(vertex, block.bytes())?
+        } else {
+            runtime::spawn_blocking(move || links_of(vertex, block.bytes()))
+                .await
+                .map_err(|_| WriteError::Stopping)??
+        };
+        let place = links.is_wide().then_some(place);
+        Ok(Some((links, place)))
+    }
+}
+
+struct Walk<'a> {
+    node: &'a Node,
+    deadline: Instant,
+    wanted: BTreeSet<Vertex>,
+    /// A stack, since a depth-first walk keeps fewer vertices waiting.
+    ahead: Vec<Vertex>,
+    /// Recent vertices, whose records this replica may not have yet.
+    met: HashSet<Vertex>,
+    has_read: bool,
+    has_failed: bool,
+    position: Position,
+}
+
+impl Walk<'_> {
+    fn is_over(&self) -> bool {
+        self.has_failed || (self.has_read && self.deadline <= Instant::now())
+    }
+
+    /// Fills `batch`. No read outlasts the call, since it would keep other pins from reading during the commit.
+    async fn read(&mut self, batch: &mut Vec<(Vertex, Links)>) -> Result<(), PinError> {
+        let (node, mut reading, mut batch_links) = (self.node, FuturesUnordered::new(), 0);
+        let mut leaves = Vec::new();
+        while !self.is_over() {
+            let has_room =
+                batch.len() + leaves.len() + reading.len() < BATCH_BLOCKS_MAX && batch_links < BATCH_LINKS_MAX;
+            if has_room
+                && reading.len() < LINK_READS_MAX
+                && let Some(vertex) = self.ahead.pop()
+            {
+                consume_budget().await;
+                if !self.meet(vertex) {
+                    continue;
+                }
+                if node.shared.writer.recent_leaves.contains(&vertex) {
+                    self.has_read = true;
+                    leaves.push(vertex);
+                    if LOOKED_UP_HERE_MAX <= leaves.len() {
+                        self.add_leaves(mem::take(&mut leaves), batch)?;
+                    }
+                } else if !self.unlinked(vec![vertex])?.is_empty() {
+                    reading.push(async move { (vertex, node.links_for_batch(vertex).await) });
+                }
+                continue;
+            }
+            let next = match self.has_read {
+                true => timeout_at(self.deadline, reading.next()).await.unwrap_or_default(),
+                false => reading.next().await,
+            };
+            let Some((vertex, found)) = next else { break };
+            self.has_read = true;
+            let Some((links, recorded)) = self.check(vertex, found)? else { continue };
+            let below = links.as_slice().iter().filter(|link| !link.is_raw());
+            let first = self.ahead.len();
+            self.ahead.extend(below.take(VERTICES_MAX.saturating_sub(first)));
+            // Blocks are usually stored in the order of their links.
+            self.ahead[first..].reverse();
+            match recorded {
+                Some(position) => self.position = self.position.max(position),
+                None => {
+                    batch_links += links.as_slice().len();
+                    batch.push((vertex, links));
+                }
+            }
+        }
+        self.add_leaves(leaves, batch)
+    }
+
+    fn add_leaves(&self, leaves: Vec<Vertex>, batch: &mut Vec<(Vertex, Links)>) -> Result<(), PinError> {
+        batch.extend(self.unlinked(leaves)?.into_iter().map(|leaf| (leaf, Links::default())));
+        Ok(())
+    }
+
+    async fn record(&mut self, batch: Vec<(Vertex, Links)>) -> Result<(), PinError> {
+        let command = |(parent, links)| (parent, Command::Link { parent, links });
+        let (vertices, commands): (Vec<_>, Vec<_>) = batch.into_iter().map(command).unzip();
+        if !vertices.is_empty() {
+            let (reader, consistency) = (&self.node.shared.reader, Consistency::default());
+            let deadline = reader.deadline();
+            reader.come_up_to(consistency, deadline).await?;
+            if reader.rows.protects_imports() {
+                // This read protects the blocks from garbage collection until the pin holds them.
+                let names: Vec<_> = vertices.iter().map(|vertex| vertex.multihash).collect();
+                let seen = reader.rows_of(&names, deadline).await?;
+                reader.protected(&names, consistency, seen, deadline).await?;
+            }
+        }
+        let done = self.node.shared.writer.run_many(&commands).await?;
+        for (vertex, done) in vertices.into_iter().zip(done) {
+            self.position = self.position.max(done.settled.position);
+            self.check(vertex, recorded_at(vertex, linked(done.settled.into())))?;
+        }
+        self.node.shared.reader.freshness.returned(self.position);
+        Ok(())
+    }
+
+    /// Remembers `vertex`, and returns whether it is new to the walk.
+    fn meet(&mut self, vertex: Vertex) -> bool {
+        if VERTICES_MAX <= self.met.len() {
+            // At worst, a few blocks are read twice.
+            self.met.clear();
+        }
+        self.met.insert(vertex)
+    }
+
+    fn unlinked(&self, vertices: Vec<Vertex>) -> Result<Vec<Vertex>, ReadError> {
+        self.node.shared.rows.unlinked(vertices).map_err(storage)
+    }
+
+    /// Ends the walk at an error, and returns only the errors of wanted vertices.
+    fn check<T>(&mut self, vertex: Vertex, result: Result<Option<T>, PinError>) -> Result<Option<T>, PinError> {
+        self.has_failed |= result.is_err();
+        result.or_else(|error| if self.wanted.contains(&vertex) { Err(error) } else { Ok(None) })
+    }
+}
+
+/// The position of a block's link record; `None` if the block is gone.
+fn recorded_at(vertex: Vertex, linked: Result<Written, LinkError>) -> Result<Option<Position>, PinError> {
+    match linked {
+        Ok(written) => Ok(Some(written.position)),
+        Err(LinkError::Absent) => Ok(None),
+        Err(LinkError::TooManyCodecs) => {
+            warn!(block = %Cid::v1(StandIn::unmarked(vertex.codec), vertex.multihash), "codecs_full");
+            Err(PinError::TooManyCodecs)
+        }
+        Err(LinkError::Write(error)) => Err(error.into()),
+    }
+}
+
+/// How long links are read between two steps, so that a collector and the leader see the pin get on.
+const READ_TIME_MAX: Duration = Duration::from_secs(3);
+
+/// How long the answer waits for the size of a complete pin.
+const MEASURE_TIME_MAX: Duration = Duration::from_secs(2);
+
+/// Only longer blocks are worth a switch to a blocking thread.
+const DECODED_HERE_BYTES_MAX: usize = 8 << 10;
+
+/// A batch is full with so many blocks, or so many links. Other writes wait while its entry is applied.
+const BATCH_BLOCKS_MAX: usize = 512;
+const BATCH_LINKS_MAX: usize = 10_000;
+
+/// The limit for a walk's waiting vertices, and for those that it remembers.
+const VERTICES_MAX: usize = 1 << 14;
+
+#[cfg(test)]
+mod tests;

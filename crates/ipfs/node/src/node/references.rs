@@ -1,0 +1,600 @@
+//! Named references to CIDs, and the pins that keep their targets and versions.
+
+use core::iter::once;
+use core::time::Duration;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_blocks::{Cid, Codec, Multihash};
+use blockraft_catalog::{
+    AsOf, Author, CatalogReader, GradualPin, GraphCommand, GraphOutcome, Label, LifetimeCommand, NewPin, Notes, Owner,
+    PinId, PinMode, PinModes, PinNames, PinPhase, PinRoot, PinSelection, Reference, ReferenceChange, ReferencePage,
+    RequestCommand, Reserved, Retention, RowError, Table, Target, VERSIONS_MAX,
+};
+use blockraft_node_core::keeper::Rows;
+use blockraft_node_core::member::consistency::Consistency;
+use blockraft_node_core::member::write_error::{Obstacle, WriteError};
+use blockraft_protocol::client::PinOptions;
+use blockraft_types::{NodeId, Position, Turn};
+use futures::future::{BoxFuture, join_all};
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::answer::Answer;
+use crate::node::Node;
+use crate::node::blocks::foreign_outcome;
+use crate::pins::attempt::refusal;
+use crate::pins::graph::PinError;
+use crate::pins::references::{Publication, PublishError, ReferenceError, published};
+use crate::read::read_error::ReadError;
+
+impl Node {
+    /// The reference with this name, if any.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub async fn reference(
+        &self,
+        name: Label,
+        consistency: Consistency,
+    ) -> Result<Answer<Option<Reference>>, ReadError> {
+        self.shared.reader.look_up(consistency, move |rows| rows.reference(&name)).await
+    }
+
+    /// Lists the references whose names begin with `prefix`, from the first name behind `after`.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub async fn references(
+        &self,
+        prefix: String,
+        after: Option<Label>,
+        limit: usize,
+        consistency: Consistency,
+    ) -> Result<Answer<ReferencePage>, ReadError> {
+        self.shared
+            .reader
+            .look_up(consistency, move |rows| list_without_times(rows, &prefix, after.as_ref(), limit))
+            .await
+    }
+
+    /// Sets, moves or deletes a reference, provided that it is as expected. Returns the position of the change.
+    ///
+    /// The reference keeps its current target pinned, as far as the blocks are present. It can also
+    /// [keep earlier versions](Self::keep_versions_in).
+    ///
+    /// # Errors
+    /// See [`ReferenceError`]. After [`Unknown`](WriteError::Unknown), read the reference before you repeat the call.
+    pub async fn change_reference(&self, change: ReferenceChange) -> Result<Position, ReferenceError> {
+        self.change_reference_once(None, change).await
+    }
+
+    /// Changes a reference as the command `turn` of a session.
+    ///
+    /// # Errors
+    /// See [`ReferenceError`].
+    pub async fn change_reference_in(&self, turn: Turn, change: ReferenceChange) -> Result<Position, ReferenceError> {
+        self.change_reference_once(Some(turn), change).await
+    }
+
+    async fn change_reference_once(
+        &self,
+        turn: Option<Turn>,
+        change: ReferenceChange,
+    ) -> Result<Position, ReferenceError> {
+        let may_keep_versions = change.name.version_pin().is_some();
+        let command = RequestCommand::ChangeReference(change);
+        let (outcome, position) = if may_keep_versions {
+            // A version takes its time from the author.
+            Box::pin(self.request_by(Author::new(None, self.cluster_time().now()), turn, command)).await?
+        } else {
+            self.request(turn, command).await?
+        };
+        match outcome {
+            GraphOutcome::ReferenceMoved => Ok(position),
+            GraphOutcome::ReferenceDiffers => Err(ReferenceError::Differs { position }),
+            GraphOutcome::PinIncomplete => Err(ReferenceError::NotPinned),
+            _ => Err(foreign_outcome().into()),
+        }
+    }
+
+    /// Ends an import and changes a reference if a pin is complete: all of it or nothing. Returns the position.
+    ///
+    /// # Errors
+    /// See [`PublishError`].
+    pub async fn publish(&self, publication: Publication) -> Result<Position, PublishError> {
+        let Publication { import, pin, reference } = publication;
+        let command = GraphCommand::Publish { import, pin, reference: reference.clone() };
+        let position = published(self.graph_command(command).await?)?;
+        if let Some(change) = reference {
+            let command = RequestCommand::ChangeReference(change);
+            self.record_reference_time(command.clone(), position).await;
+            self.hold_changed_reference(command).await;
+        }
+        Ok(position)
+    }
+}
+
+impl Node {
+    /// What a reference keeps pinned; `None` if it keeps nothing.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub async fn retention(&self, name: Label) -> Result<Answer<Option<Retention>>, ReadError> {
+        self.shared.reader.look_up(Consistency::Linearizable, move |rows| rows.retention(&name)).await
+    }
+
+    /// Lets a reference keep its last `versions` targets pinned, from the current one on. 0 restores the default,
+    /// which keeps only the current target. The reference needn't exist yet.
+    ///
+    /// # Errors
+    /// See [`PinError`].
+    pub async fn keep_versions_in(&self, turn: Option<Turn>, name: Label, versions: u8) -> Result<Position, PinError> {
+        if name.version_pin().is_none() || VERSIONS_MAX < versions {
+            let reason = format!(
+                "a reference keeps at most {VERSIONS_MAX} versions, and none if its name has more than 241 bytes or \
+                 begins with blockraft/"
+            );
+            return Err(PinError::Options { reason });
+        }
+        let keeping = Box::pin(self.change_retention(turn, LifetimeCommand::Keep { name: name.clone(), versions }));
+        if versions > 0 {
+            return keeping.await;
+        }
+        // Without the mark, the catalog would release the current version too.
+        self.with_site_mark(&name, keeping).await?
+    }
+
+    /// Records that this member serves exactly these references as sites, so that each keeps its target pinned. The leader
+    /// also drops the marks of former members. Names that can't keep versions are passed over.
+    ///
+    /// # Errors
+    /// See [`PinError`]. The call may be repeated after any error.
+    pub async fn serve_sites(&self, sites: &BTreeSet<Label>) -> Result<(), PinError> {
+        let (own, mut unmarked, mut after) = (self.shared.identity.node, sites.clone(), None);
+        loop {
+            let page = self.shared.reader.read_aside(move |rows| rows.retentions(after.as_ref())).await?;
+            after = page.last().map(|(name, _)| name.clone());
+            let members = self.memberships().borrow().membership.clone();
+            for (name, retention) in page {
+                for node in retention.servers {
+                    let is_former = self.is_leader() && members.incarnation(node).is_none();
+                    if is_former || (node == own && !unmarked.remove(&name)) {
+                        self.change_retention(None, LifetimeCommand::StopServing { name: name.clone(), node }).await?;
+                    }
+                }
+            }
+            if after.is_none() {
+                break;
+            }
+        }
+        for name in unmarked.into_iter().filter(|name| name.version_pin().is_some()) {
+            self.change_retention(None, LifetimeCommand::Serve { name, node: own }).await?;
+        }
+        Ok(())
+    }
+
+    async fn change_retention(&self, turn: Option<Turn>, command: LifetimeCommand) -> Result<Position, PinError> {
+        match self.pin_set().request(turn, RequestCommand::Lifetime(command)).await? {
+            (GraphOutcome::Done, position) => Ok(position),
+            (outcome, _) => Err(refusal(outcome)),
+        }
+    }
+}
+
+// Makes every user's reference keep its current target pinned.
+//
+// The catalog keeps the current version of a site, also after the last member has stopped serving it. A node therefore
+// marks a reference as a site and removes the mark again. From then on, the catalog moves the pin with the reference.
+// These commands are idempotent, never lower a number of versions, and are known to release 0.7.0.
+//
+// A node does this after each change of a reference. Before it deletes blocks, it also looks for references that were
+// missed: those of an earlier release or of a restored backup, and those whose node stopped in between.
+impl Node {
+    /// Follows a command that has changed a reference. If this fails, the next deletion of blocks repeats it.
+    pub(crate) fn hold_changed_reference(&self, command: RequestCommand) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            if let (_, RequestCommand::ChangeReference(change) | RequestCommand::Publish { change, .. }) =
+                command.split_author()
+                && change.target.is_some()
+                && !Reserved::covers(change.name.as_str())
+            {
+                let limit = self.adaptive_timeout(TIMEOUT, ROUND_TRIPS);
+                let _repeated_before_a_deletion = timeout(limit, self.hold_reference(&change.name)).await;
+            }
+        })
+    }
+
+    /// Waits until deleting these blocks can't take the content of a reference.
+    ///
+    /// The pin of a large target fills for longer than a request works on it, so this obeys the same guard as GC.
+    pub(crate) fn prepare_deletion<'a>(&'a self, names: &'a [Multihash]) -> BoxFuture<'a, Result<(), WriteError>> {
+        Box::pin(async move {
+            let (reader, within) = (&self.shared.reader, self.shared.request_timeout);
+            if matches!(has_user_references(&reader.rows), Ok(false)) {
+                return Ok(());
+            }
+            let deadline = Instant::now() + within;
+            self.hold_all_references().await?;
+            while reader.may_need_any(names).await.map_err(|error| self.unread(&error))? {
+                if Instant::now() >= deadline {
+                    // Clients of every release retry later after this obstacle.
+                    let reason = Obstacle::Overloaded;
+                    return Err(WriteError::NotProposed { within, reason, leader: self.current_leader() });
+                }
+                sleep(GUARD_PAUSE).await;
+            }
+            Ok(())
+        })
+    }
+
+    /// Pins the target of each reference that doesn't keep it yet. Call it before collecting blocks.
+    pub(crate) fn hold_all_references(&self) -> BoxFuture<'_, Result<(), WriteError>> {
+        Box::pin(async move {
+            let (reader, next_search) = (&self.shared.reader, &self.shared.collection.next_reference_search);
+            let is_recent = next_search.lock().is_some_and(|next| Instant::now() < next);
+            if is_recent || matches!(has_user_references(&reader.rows), Ok(false)) {
+                return Ok(());
+            }
+            let mut after = None;
+            let mut full_pages = 0;
+            loop {
+                let page = reader.read_aside(move |rows| unheld(rows, after.as_ref())).await;
+                let (names, next) = page.map_err(|error| self.unread(&error))?;
+                for names in names.chunks(HOLDS_AT_ONCE) {
+                    let held = join_all(names.iter().map(|name| self.hold_reference(name))).await;
+                    // The deletion hasn't begun, whatever became of these commands.
+                    held.into_iter().collect::<Result<(), _>>().map_err(|error| match error {
+                        WriteError::Unknown { .. } => self.unwritten(),
+                        error => error,
+                    })?;
+                }
+                after = next;
+                if after.is_none() {
+                    break;
+                }
+                full_pages += 1;
+            }
+            *next_search.lock() = (full_pages > 1).then(|| Instant::now() + REST_PER_PAGE * full_pages);
+            Ok(())
+        })
+    }
+
+    /// Makes one reference keep its target, and pins the blocks that are present.
+    pub(crate) fn hold_reference<'a>(&'a self, name: &'a Label) -> BoxFuture<'a, Result<(), WriteError>> {
+        Box::pin(async move {
+            let unread = |error| self.unread(&error);
+            let reference = self.reference(name.clone(), Consistency::Linearizable).await.map_err(unread)?.value;
+            let Some(target) = reference.map(|reference| reference.target.0) else { return Ok(()) };
+            let mut version = self.current_version(name, Consistency::Local).await?;
+            if version.is_none() && is_self_contained(&target) {
+                return Ok(());
+            }
+            let pins = self.pin_set();
+            let root = pins.prepare_root(&target).await?;
+            if name.version_pin().is_none() {
+                let known = pins.of(&target).await.map_err(unread)?;
+                let is_held = known.iter().any(|pin| pin.name.as_str() == LONG_NAME_PIN && pin.keeps_graph());
+                if !is_held && let Ok(pin_name) = Label::new(LONG_NAME_PIN) {
+                    let mut request = NewPin::new(root, PinMode::Recursive, pin_name, Notes::default());
+                    request.waits = true;
+                    pins.request(None, RequestCommand::AddPin(request)).await?;
+                    let known = pins.of(&target).await.map_err(unread)?;
+                    version = known.iter().find(|pin| pin.name.as_str() == LONG_NAME_PIN).and_then(|pin| pin.id);
+                }
+            } else if version.is_none() {
+                self.with_site_mark(name, async {}).await?;
+                version = self.current_version(name, Consistency::Linearizable).await?;
+            }
+            let Some(version) = version else { return Ok(()) };
+            let pin = self.gradual_pin(version, Consistency::Local).await.map_err(unread)?.value;
+            if pin.is_some_and(|pin| pin.phase == PinPhase::Filling) {
+                // The keeper does the rest, and adds missing blocks once they arrive. GC and deletions spare the DAG meanwhile.
+                let _keeper_continues = self.advance_pin(version, FILL_TIME).await;
+                // The guard of GC and the caller's next local read have to see the pin.
+                let reader = &self.shared.reader;
+                reader.look_up(Consistency::Linearizable, CatalogReader::cluster_version).await.map_err(unread)?;
+            }
+            Ok(())
+        })
+    }
+
+    /// Runs `work` while a reference is marked as a site, and so keeps its current version whatever `work` does.
+    ///
+    /// The leader removes a mark that is left behind, as it does those of former members.
+    pub(crate) async fn with_site_mark<T>(&self, name: &Label, work: impl Future<Output = T>) -> Result<T, WriteError> {
+        let pins = self.pin_set();
+        let mark = LifetimeCommand::Serve { name: name.clone(), node: NO_MEMBER };
+        pins.request(None, RequestCommand::Lifetime(mark)).await?;
+        let done = work.await;
+        let unmark = LifetimeCommand::StopServing { name: name.clone(), node: NO_MEMBER };
+        let _leader_removes_it_otherwise = pins.request(None, RequestCommand::Lifetime(unmark)).await;
+        Ok(done)
+    }
+
+    async fn current_version(&self, name: &Label, consistency: Consistency) -> Result<Option<PinId>, WriteError> {
+        let name = name.clone();
+        let found = self.shared.reader.look_up(consistency, move |rows| rows.retention(&name)).await;
+        Ok(found.map_err(|error| self.unread(&error))?.value.and_then(|retention| retention.pins.first().copied()))
+    }
+}
+
+// Records when a user's reference was changed.
+//
+// The time is a second write, to the `Label::times_reference`. Every release replicates, compares and backs up such a
+// reference, so times need no new format or cluster version. If that write fails, the change simply has no time.
+impl Node {
+    /// Follows a command that has changed a reference at `position`, or earlier if the command was a repetition.
+    pub(crate) fn record_reference_time(&self, command: RequestCommand, position: Position) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            if let (_, RequestCommand::ChangeReference(change) | RequestCommand::Publish { change, .. }) =
+                command.split_author()
+            {
+                let _no_time_otherwise =
+                    timeout(self.adaptive_timeout(TIME_RECORD_TIMEOUT, 2), self.write_time(&change, position)).await;
+            }
+        })
+    }
+
+    async fn write_time(&self, made: &ReferenceChange, position: Position) -> Option<()> {
+        let (times_name, now) = (made.name.times_reference()?, self.cluster_time().now() / 1_000);
+        loop {
+            // In this order, a deletion can't remove the time of a later change.
+            let times = self.reference(times_name.clone(), Consistency::Linearizable).await.ok()?.value;
+            let reference = self.reference(made.name.clone(), Consistency::Local).await.ok()?.value;
+            let is_made =
+                |(target, set): &(&Target, u64)| Some(*target) == made.target.as_ref() && *set <= position.index.0;
+            let target = match (&reference, &times) {
+                (Some(_), _) => {
+                    let index = entries(reference.as_ref()).filter(is_made).map(|(_, set)| set).max()?;
+                    // A repeated command must not push another change's time out of the history.
+                    if entries(times.as_ref())
+                        .any(|(time, _)| time.record().is_ok_and(|(at, _): (u64, u64)| at == index))
+                    {
+                        return Some(());
+                    }
+                    Some(Target::of_record(&(index, now)).ok()?)
+                }
+                (None, Some(_)) => None,
+                (None, None) => return Some(()),
+            };
+            let change =
+                ReferenceChange { name: times_name.clone(), expected: times.map(|times| times.target), target };
+            let done = self.once(None, RequestCommand::ChangeReference(change).into()).await.ok()?;
+            if done.graph != Some(GraphOutcome::ReferenceDiffers) {
+                return Some(());
+            }
+        }
+    }
+}
+
+// Keeps the tenant of a version when the operator moves a reference back to it.
+//
+// The catalog gives the new version to the author of the move, and releases an older version with the same root. So the
+// move is proposed in the name of the tenant, whose pin then becomes the newest version. If the reference no longer
+// keeps that version, the tenant first gets a version pin again.
+impl Node {
+    /// Carries out a command of `author`. Without an owner, a move to a tenant's version leaves that version with the tenant.
+    pub(crate) async fn request_by(
+        &self,
+        author: Author,
+        turn: Option<Turn>,
+        command: RequestCommand,
+    ) -> Result<(GraphOutcome, Position), WriteError> {
+        let Some(step) = Move::of(&command).filter(|_| author.owner.is_none()) else {
+            return self.request(turn, command.by(author)).await;
+        };
+        let found = self.tenant_version(&step.name, &step.target).await.map_err(|error| self.unread(&error))?;
+        let Some(TenantVersion { tenant, is_kept }) = found else {
+            return self.request(turn, command.by(author)).await;
+        };
+        let mut mover = Author::new(Some(tenant), author.time);
+        // The version never expires, so the move may rely on a pin with any expiry.
+        mover.expires = Some(0);
+        let (outcome, position) = if is_kept {
+            self.request(turn, command.by(mover)).await?
+        } else {
+            self.move_with_new_version(&step, mover, turn, command).await?
+        };
+        if matches!(outcome, GraphOutcome::ReferenceMoved | GraphOutcome::Published) {
+            // The pin that the caller has set for the move didn't become the version.
+            let _expires_otherwise = self.request(None, step.unstage().by(author)).await;
+        }
+        Ok((outcome, position))
+    }
+
+    /// The tenant that keeps `target` if the operator moves the reference there, as of this node's replica.
+    pub(crate) async fn tenant_version(&self, name: &Label, target: &Cid) -> Result<Option<TenantVersion>, ReadError> {
+        let name = name.clone();
+        let root = PinRoot::for_cid(target);
+        self.shared.reader.read_aside(move |rows| find_tenant_version(rows, &name, root)).await
+    }
+
+    /// Gives the mover a pin that the move makes the version, and moves the reference.
+    fn move_with_new_version<'a>(
+        &'a self,
+        step: &'a Move,
+        mover: Author,
+        turn: Option<Turn>,
+        command: RequestCommand,
+    ) -> BoxFuture<'a, Result<(GraphOutcome, Position), WriteError>> {
+        Box::pin(async move {
+            let retention = self.retention(step.name.clone()).await.map_err(|error| self.unread(&error))?.value;
+            let mut staging = self.pin_set().expiring(Some(self.cluster_time().expiry_after(Retention::STAGING_TIME)));
+            staging.owner.clone_from(&mover.owner);
+            let options = PinOptions::default().named(step.version.as_str());
+            // A refusal, such as that of a full quota, stops no rollback: the catalog then adds a version without an owner.
+            if let Err(PinError::Write(_) | PinError::Read(_)) = staging.add(&step.target, &options).await {
+                return Err(self.unwritten());
+            }
+            let moving = Box::pin(self.request(turn, command.by(mover.clone())));
+            let moved =
+                if retention.is_some() { moving.await? } else { self.with_site_mark(&step.name, moving).await?? };
+            // The catalog refuses this if the pin has become the version.
+            let _expires_otherwise = self.request(None, step.unstage().by(mover)).await;
+            Ok(moved)
+        })
+    }
+}
+
+/// Two seeks at most, so that a cluster without references deletes blocks at full speed.
+fn has_user_references(rows: &Rows) -> Result<bool, RowError> {
+    match rows.references("", None, 1)?.value.references.first() {
+        Some((name, _)) if Reserved::covers(name.as_str()) => {
+            Ok(!rows.references("", after_reserved().as_ref(), 1)?.value.references.is_empty())
+        }
+        first => Ok(first.is_some()),
+    }
+}
+
+/// The references on one page that need a version and have none, and the start of the next page.
+fn unheld(rows: &Rows, after: Option<&Label>) -> Result<(Vec<Label>, Option<Label>), RowError> {
+    let page = rows.references("", after, PAGE)?.value;
+    let mut names = Vec::new();
+    for (name, reference) in page.references {
+        let needs_pin = !Reserved::covers(name.as_str()) && !is_self_contained(&reference.target.0);
+        if needs_pin && rows.retention(&name)?.value.is_none() {
+            names.push(name);
+        }
+    }
+    let skips_reserved = page.next.as_ref().is_some_and(|next| Reserved::covers(next.as_str()));
+    Ok((names, page.next.max(after_reserved().filter(|_| skips_reserved))))
+}
+
+/// A name that sorts after those of the program's own references.
+fn after_reserved() -> Option<Label> {
+    Label::new(format!("{}{}", Reserved::NAMESPACE, char::MAX)).ok()
+}
+
+/// Whether a CID carries all its content, and needs no block.
+fn is_self_contained(target: &Cid) -> bool {
+    target.multihash().is_none() && target.codec() == Codec::RAW
+}
+
+/// A page of references without the records of times, which would double a user's list, unless `prefix` names them.
+fn list_without_times(
+    rows: &CatalogReader<Arc<dyn Table>>,
+    prefix: &str,
+    after: Option<&Label>,
+    limit: usize,
+) -> Result<AsOf<ReferencePage>, RowError> {
+    if prefix.starts_with(Label::TIMES_PREFIX) {
+        return rows.references(prefix, after, limit);
+    }
+    let AsOf { mut position, value: mut page } = rows.references(prefix, after, limit)?;
+    let hidden = page.references.extract_if(.., |(name, _)| name.as_str().starts_with(Label::TIMES_PREFIX)).count();
+    if hidden > 0 && page.next.is_some() {
+        let after_all_times = Label::new(format!("{}~", Label::TIMES_PREFIX)).ok();
+        let rest = rows.references(prefix, page.next.max(after_all_times).as_ref(), hidden)?;
+        page.references.extend(rest.value.references);
+        (position, page.next) = (rest.position, rest.value.next);
+    }
+    Ok(AsOf { position, value: page })
+}
+
+/// All targets, each with the log index that set it.
+fn entries(reference: Option<&Reference>) -> impl Iterator<Item = (&Target, u64)> {
+    reference.into_iter().flat_map(|Reference { target, set, history, .. }| {
+        history.iter().map(|(target, set)| (target, set.index.0)).chain([(target, set.index.0)])
+    })
+}
+
+/// A target of a reference that belongs to a tenant that may still move the reference.
+pub(crate) struct TenantVersion {
+    tenant: Owner,
+    /// Whether the reference still keeps the tenant's version pin.
+    is_kept: bool,
+}
+
+/// The move of a reference that can keep versions.
+struct Move {
+    name: Label,
+    /// The name of the version pins.
+    version: Label,
+    target: Cid,
+}
+
+impl Move {
+    fn of(command: &RequestCommand) -> Option<Self> {
+        let (RequestCommand::ChangeReference(change) | RequestCommand::Publish { change, .. }) = command else {
+            return None;
+        };
+        let version = change.name.version_pin()?;
+        let target = change.target.as_ref()?.0.clone();
+        Some(Self { name: change.name.clone(), version, target })
+    }
+
+    /// Removes the pin that an author has set for the move.
+    fn unstage(&self) -> RequestCommand {
+        let names = PinNames::Only(self.version.clone());
+        RequestCommand::RemoveOwnPins(PinSelection::new(PinRoot::for_cid(&self.target), PinModes::Both, names))
+    }
+}
+
+/// Looks among the kept versions first. For a root in the reference's history, any complete recursive pin counts.
+fn find_tenant_version(rows: &Rows, name: &Label, root: PinRoot) -> Result<Option<TenantVersion>, RowError> {
+    for id in rows.retention(name)?.value.unwrap_or_default().pins {
+        if let Some(pin) = rows.gradual_pin(&id)?.value
+            && pin.spelled_root().matches(&root)
+            && let Some(tenant) = granted_tenant(rows, name, pin)?
+        {
+            return Ok(Some(TenantVersion { tenant, is_kept: true }));
+        }
+    }
+    let Some(reference) = rows.reference(name)?.value else { return Ok(None) };
+    let mut targets = once(&reference.target).chain(reference.history.iter().map(|(target, _)| target));
+    if !targets.any(|target| PinRoot::for_cid(&target.0).vertex() == root.vertex()) {
+        return Ok(None);
+    }
+    let mut after = None::<GradualPin>;
+    loop {
+        let page = rows.pins_of_root(&root.vertex().multihash, after.as_ref(), LIST_LIMIT_MAX)?.value;
+        after = page.last().filter(|_| page.len() == LIST_LIMIT_MAX).map(|(_, pin)| pin.clone());
+        for (_, pin) in page {
+            if pin.root == root.vertex()
+                && let Some(tenant) = granted_tenant(rows, name, pin)?
+            {
+                return Ok(Some(TenantVersion { tenant, is_kept: false }));
+            }
+        }
+        if after.is_none() {
+            return Ok(None);
+        }
+    }
+}
+
+/// The owner of a complete recursive pin, if it may move the reference.
+fn granted_tenant(rows: &Rows, name: &Label, pin: GradualPin) -> Result<Option<Owner>, RowError> {
+    let keeps_graph = pin.phase == PinPhase::Complete && pin.mode == PinMode::Recursive;
+    let Some(tenant) = pin.owner.filter(|_| keeps_graph) else { return Ok(None) };
+    let is_granted = rows.owner(&tenant)?.value.is_some_and(|record| record.references.contains(name));
+    Ok(is_granted.then_some(tenant))
+}
+
+/// The server in the temporary mark. No member has this id.
+pub(crate) const NO_MEMBER: NodeId = NodeId(0);
+
+/// The ordinary pin for the target of a reference whose name is too long for versions.
+const LONG_NAME_PIN: &str = "blockraft/long-ref";
+
+/// The longest delay for the response to a change that has already succeeded, plus the round trips.
+const TIMEOUT: Duration = Duration::from_secs(5);
+const ROUND_TRIPS: u32 = 8;
+
+/// How long a request works on the pin of a target, about.
+const FILL_TIME: Duration = Duration::from_secs(1);
+
+/// How long a deletion waits before it asks the guard again.
+const GUARD_PAUSE: Duration = Duration::from_millis(100);
+
+const PAGE: usize = 256;
+const HOLDS_AT_ONCE: usize = 32;
+
+/// The pause between two searches, which limits their share of the time if there are very many references.
+const REST_PER_PAGE: Duration = Duration::from_millis(25);
+
+/// The longest delay for the response to a change that has already succeeded, plus the round trips.
+const TIME_RECORD_TIMEOUT: Duration = Duration::from_secs(3);
+
+#[cfg(test)]
+mod tests;

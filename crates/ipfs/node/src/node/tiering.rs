@@ -1,0 +1,530 @@
+//! Tiered storage: an operator's requests about the bucket, its status, and reads of cold blocks.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use blockraft_blocks::Multihash;
+use blockraft_catalog::cold::{ColdChange, ColdCommand, HistoryChange, Pack, Phase, Stamp, Tier};
+use blockraft_catalog::{Label, RowError};
+use blockraft_node_core::member::consistency::Consistency;
+use blockraft_node_core::tiering::{ColdError, ColdPolicy, Folder, Rows};
+use blockraft_protocol::client::{BucketMember, BucketOperation, BucketPhase, BucketStatus};
+use blockraft_types::NodeId;
+use futures::future::{BoxFuture, join};
+use tokio::time::{Instant, sleep, timeout};
+use tracing::{info, warn};
+
+use crate::cold::admin::BucketError;
+use crate::cold::bucket::BucketOpener;
+use crate::cold::host::commit;
+use crate::cold::stop_notice::record_stop;
+use crate::node::Node;
+use crate::runtime;
+use crate::runtime::random;
+
+impl Node {
+    /// Lets the node open the cluster's bucket. Call this method right after each start: until then, reads of evicted
+    /// blocks fail.
+    pub fn set_bucket_opener(&self, opener: Arc<dyn BucketOpener>) {
+        self.shared.reader.bucket.set_opener(opener);
+    }
+
+    /// Sets when blocks are packed and evicted, and how long packs and checkpoints stay.
+    ///
+    /// `local_bytes` only steers evictions. For a hard bound, the block store has to refuse puts.
+    pub fn set_cold_policy(&self, policy: ColdPolicy) {
+        *self.shared.reader.bucket.policy.lock() = policy;
+    }
+
+    /// Carries out a request about the bucket, for administrators only. An attachment takes up to three times as long
+    /// as other requests. After a forced recovery, an adoption listens for running old members for 450
+    /// [beats](ColdPolicy::beat), which is 45 seconds by default.
+    ///
+    /// # Errors
+    /// See [`BucketError`].
+    pub async fn bucket(&self, operation: BucketOperation) -> Result<BucketStatus, BucketError> {
+        let found = self.shared.reader.look_up(Consistency::Linearizable, |rows| rows.tier()).await;
+        let tier = found.map_err(unavailable)?.value.filter(|tier| tier.phase != Phase::Detached);
+        let attached = tier.as_ref().filter(|tier| tier.phase == Phase::Attached).ok_or(BucketError::NotAttached);
+        let (id, change) = match (operation, &tier) {
+            (BucketOperation::Status, _) | (BucketOperation::Detach, None) => return Ok(self.bucket_status()),
+            (BucketOperation::Attach(address), _) => {
+                return self.attach(address, tier.filter(Tier::is_in_use)).await.map(|()| self.bucket_status());
+            }
+            (BucketOperation::Detach, Some(tier)) if tier.is_in_use() => {
+                let state = self.shared.rows.state();
+                if !self.shared.reader.bucket.policy.lock().has_room_for(&state) {
+                    return Err(BucketError::NoRoom { node: self.shared.identity.node, bytes: state.bytes });
+                }
+                (tier.id, ColdChange::BeginDetach)
+            }
+            (BucketOperation::Detach, Some(tier)) => (tier.id, ColdChange::Detach(tier.since)),
+            (BucketOperation::Move(address), _) => {
+                return self.move_to(address, attached?, Loss::Refused).await.map(|()| self.bucket_status());
+            }
+            (BucketOperation::MoveIfFound(address), _) => {
+                let tier = attached?;
+                self.find_copy(&address, tier).await?;
+                return self.move_to(address, tier, Loss::Refused).await.map(|()| self.bucket_status());
+            }
+            (BucketOperation::MoveAcceptingLoss(address), _) => {
+                let tier = tier.as_ref().filter(|tier| tier.is_in_use()).ok_or(BucketError::NotAttached)?;
+                return self.move_to(address, tier, Loss::Accepted).await.map(|()| self.bucket_status());
+            }
+            (_, Some(tier)) if tier.is_moving() => {
+                return Err(BucketError::Moving { address: tier.address.to_string() });
+            }
+            (BucketOperation::Checkpoint, _) => (attached?.id, ColdChange::WantCheckpoint),
+            (BucketOperation::Purge, Some(tier)) if !tier.former.is_empty() => return Err(BucketError::AwaitsAdoption),
+            (BucketOperation::Purge, _) => (attached?.id, ColdChange::WantPurge),
+            (BucketOperation::AdoptIfNewest, _) => {
+                let tier = attached?;
+                self.refuse_later_state(tier).await?;
+                self.refuse_running_members(tier).await?;
+                // Members that stopped during the wait may have saved a final state.
+                self.refuse_later_state(tier).await?;
+                (tier.id, ColdChange::Adopt)
+            }
+            (BucketOperation::Adopt, _) => {
+                let tier = attached?;
+                self.refuse_running_members(tier).await?;
+                (tier.id, ColdChange::Adopt)
+            }
+            (operation, _) => return Err(unavailable(format!("this node doesn't know the request {operation:?}"))),
+        };
+        self.change_bucket(id, change).await?;
+        if tier.as_ref().is_some_and(Tier::is_moving) {
+            self.update_move_notice().await;
+        }
+        Ok(self.bucket_status())
+    }
+
+    fn refuse_later_state<'a>(&'a self, tier: &'a Tier) -> BoxFuture<'a, Result<(), BucketError>> {
+        Box::pin(async move {
+            if tier.former.is_empty() {
+                return Ok(());
+            }
+            let later = async { self.shared.reader.bucket.folder(tier).await?.later_state(tier).await };
+            match later.await {
+                Ok(None) => Ok(()),
+                Ok(Some(id)) => Err(BucketError::LaterState { folder: self.bucket_status().folder, id }),
+                Err(error) => {
+                    Err(BucketError::Unusable { node: self.shared.identity.node, trouble: error.to_string() })
+                }
+            }
+        })
+    }
+
+    /// A request that repeats a cancelled one continues its wait, so a client with a short timeout gets through too.
+    fn refuse_running_members<'a>(&'a self, tier: &'a Tier) -> BoxFuture<'a, Result<(), BucketError>> {
+        Box::pin(async move {
+            if tier.former.is_empty() {
+                return Ok(());
+            }
+            let bucket = &self.shared.reader.bucket;
+            let beat = bucket.policy.lock().beat;
+            let node = self.shared.identity.node;
+            let is_answered = async {
+                let folder = bucket.folder(tier).await?;
+                if folder.was_taken_over_in(tier.epoch) {
+                    return Ok(false);
+                }
+                let mut called_at = bucket.called_at.lock().await;
+                let since = match *called_at {
+                    Some(since) if folder.has_call_of(tier.epoch, node).await? => since,
+                    Some(_) | None => {
+                        *called_at = None;
+                        folder.call_other_epochs(tier.epoch, node).await?;
+                        *called_at.insert(Instant::now())
+                    }
+                };
+                while since.elapsed() < beat * CALL_BEATS {
+                    sleep(beat * CALL_CHECK_BEATS).await;
+                    if !folder.has_call_of(tier.epoch, node).await? {
+                        return Ok(true);
+                    }
+                }
+                folder.end_call().await.map(|()| false)
+            };
+            match is_answered.await {
+                Ok(false) => Ok(()),
+                Ok(true) => Err(BucketError::OldClusterRuns),
+                Err(error) => Err(BucketError::Unusable { node, trouble: ColdError::to_string(&error) }),
+            }
+        })
+    }
+
+    fn attach(&self, address: String, in_use: Option<Tier>) -> BoxFuture<'_, Result<(), BucketError>> {
+        Box::pin(async move {
+            let label = Label::new(address.as_str()).map_err(|_| BucketError::LongAddress)?;
+            if let Some(tier) = in_use.as_ref().filter(|tier| tier.address != label) {
+                return Err(BucketError::OtherBucket { address: tier.address.to_string() });
+            }
+            if let Some(node) = self.disconnected_member().filter(|_| in_use.is_none()) {
+                return Err(BucketError::Silent { node });
+            }
+            let (id, node) = (in_use.as_ref().map_or_else(random, |tier| tier.id), self.shared.identity.node);
+            let live = self.shared.reader.read_aside(some_live_packs).await.map_err(unavailable)?;
+            let mut marked = in_use.clone().unwrap_or_default();
+            (marked.id, marked.address) = (id, label.clone());
+            let created = self.shared.reader.bucket.mark_folder(&marked, &live).await;
+            let folder = created.map_err(|error| BucketError::Unusable { node, trouble: error.to_string() })?;
+            if let Some(tier) = in_use {
+                self.change_bucket(id, ColdChange::Attach(tier.since)).await?;
+                if tier.is_moving() {
+                    self.update_move_notice().await;
+                }
+                return Ok(());
+            }
+            let since = self.change_bucket(id, ColdChange::Propose(label)).await?;
+            if let Err(error) = self.await_reports(since).await {
+                if self.change_bucket(id, ColdChange::Detach(since)).await.is_ok() {
+                    folder.abandon().await;
+                }
+                return Err(error);
+            }
+            self.change_bucket(id, ColdChange::Attach(since)).await?;
+            info!(address, "attached_bucket");
+            Ok(())
+        })
+    }
+
+    fn disconnected_member(&self) -> Option<NodeId> {
+        let peers = self.shared.transport.peers();
+        let is_connected = |node: NodeId| peers.iter().any(|peer| peer.node == node && peer.connected.is_some());
+        let membership = self.memberships().borrow().membership.clone();
+        let mut members = membership.members().map(|(node, _)| node);
+        members.find(|node| *node != self.shared.identity.node && !is_connected(*node))
+    }
+
+    /// Fails unless the cluster's marker is at `address`. Changes nothing.
+    fn find_copy<'a>(&'a self, address: &'a str, tier: &'a Tier) -> BoxFuture<'a, Result<(), BucketError>> {
+        Box::pin(async move {
+            let mut moved = tier.clone();
+            moved.address = Label::new(address).map_err(|_| BucketError::LongAddress)?;
+            if moved.address == tier.address {
+                return Ok(());
+            }
+            let check =
+                async { self.shared.reader.bucket.unchecked(&moved, Arc::default()).await?.check_marker().await };
+            let trouble = match timeout(self.shared.request_timeout / 2, check).await {
+                Ok(Ok(())) => return Ok(()),
+                Ok(Err(ColdError::Unmarked { key })) => format!("{key} is missing"),
+                Ok(Err(ColdError::TakenOver { .. })) => "another cluster holds the copy".to_owned(),
+                Ok(Err(error)) => error.to_string(),
+                Err(_) => "the request timed out".to_owned(),
+            };
+            Err(BucketError::NoCopy { address: address.to_owned(), trouble })
+        })
+    }
+
+    fn move_to<'a>(&'a self, address: String, tier: &'a Tier, loss: Loss) -> BoxFuture<'a, Result<(), BucketError>> {
+        Box::pin(async move {
+            let label = |text: String| Label::new(text).map_err(|_| BucketError::LongAddress);
+            let (address, moving) = (label(address)?, BucketError::Moving { address: tier.address.to_string() });
+            let (accepts_loss, deadline) = (loss == Loss::Accepted, Instant::now() + 2 * self.shared.request_timeout);
+            if address == tier.address && !accepts_loss {
+                return if tier.is_moving() { Err(moving) } else { Ok(()) };
+            }
+            // The check of a large copy outlasts a request, so a repetition waits for the same answers.
+            let is_same = |it: Tier| it.address == address && accepts_loss == (Folder::lossy_move_id(it.id) == it.id);
+            let since = if tier.moved().is_some_and(is_same) && tier.reports.iter().all(|report| report.is_ready) {
+                tier.since
+            } else {
+                let id = if accepts_loss { self.prepare_lossy_move(tier, &address).await? } else { random() >> 1 };
+                let (folder, address) = (label(self.shared.reader.bucket.folder_name(tier))?, address.clone());
+                self.change_bucket(tier.id, ColdChange::BeginMove { folder, id, address }).await?
+            };
+            // By the end of the move, the members' credentials may fit only the new server.
+            let (reported, ()) = join(self.await_reports(since), self.update_move_notice()).await;
+            reported.map_err(|error| if matches!(error, BucketError::Silent { .. }) { moving } else { error })?;
+            self.change_bucket(tier.id, ColdChange::EndMove(since)).await?;
+            info!(%address, accepts_loss, "moved_bucket");
+            self.update_move_notice().await;
+            // The response counts the missing packs, once the leader has listed the new bucket.
+            let is_in_doubt = || self.shared.rows.tier().is_ok_and(|it| it.value.is_some_and(|it| it.is_in_doubt));
+            while accepts_loss && is_in_doubt() && Instant::now() < deadline {
+                sleep(REPORTS_PAUSE).await;
+            }
+            Ok(())
+        })
+    }
+
+    /// Marks the destination, which may be empty, and cancels a detachment. Returns the id for the move.
+    async fn prepare_lossy_move(&self, tier: &Tier, address: &Label) -> Result<u64, BucketError> {
+        let (mut moved, node) = (tier.clone(), self.shared.identity.node);
+        moved.address.clone_from(address);
+        let marked = self.shared.reader.bucket.mark_folder(&moved, &[]).await;
+        marked.map_err(|error| BucketError::Unusable { node, trouble: error.to_string() })?;
+        if tier.phase == Phase::Detaching {
+            self.change_bucket(tier.id, ColdChange::Attach(tier.since)).await?;
+        }
+        Ok(Folder::lossy_move_id(random()))
+    }
+
+    /// Notes in the current prefix whether the cluster is leaving it. That bucket may be lost, so a failure stops nothing.
+    fn update_move_notice(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let update = async {
+                let tier = self.shared.rows.tier()?.value.ok_or(ColdError::Outdated)?;
+                self.shared.reader.bucket.folder(&tier).await?.update_move_notice(&tier).await
+            };
+            let updated = timeout(self.shared.request_timeout / 2, update).await;
+            if let Err(error) = updated.map_err(unavailable).and_then(|updated| updated.map_err(unavailable)) {
+                warn!(%error, "move_notice_failed");
+            }
+        })
+    }
+
+    /// Waits until every member has used the bucket that the command `since` proposed.
+    async fn await_reports(&self, since: Stamp) -> Result<(), BucketError> {
+        let deadline = Instant::now() + 2 * self.shared.request_timeout;
+        loop {
+            let tier = self.shared.rows.tier().map_err(unavailable)?.value;
+            let tier = tier.filter(|tier| tier.since == since).ok_or(BucketError::Outdated)?;
+            for report in tier.reports.iter().filter(|report| !report.is_ready) {
+                if let Some(trouble) = &report.trouble {
+                    return Err(BucketError::Unusable { node: report.node, trouble: trouble.to_string() });
+                }
+            }
+            let silent = self.memberships().borrow().membership.members().find(|(node, _)| !tier.is_ready(*node));
+            match silent {
+                None => return Ok(()),
+                Some((node, _)) if deadline <= Instant::now() => return Err(BucketError::Silent { node }),
+                Some(_) => sleep(REPORTS_PAUSE).await,
+            }
+        }
+    }
+
+    async fn change_bucket(&self, tier: u64, change: ColdChange) -> Result<Stamp, BucketError> {
+        let committed = commit(&self.shared.writer, &self.shared.reader, ColdCommand { tier, change }).await;
+        committed.map_err(unavailable)?.ok_or(BucketError::Outdated)
+    }
+}
+
+// The status of the bucket, as one node sees it.
+impl Node {
+    /// The status of the bucket by this node's catalog, without a read index and without a request to the bucket.
+    #[must_use]
+    pub fn bucket_status(&self) -> BucketStatus {
+        let (bucket, mut status) = (&self.shared.reader.bucket, BucketStatus::default());
+        status.local_bytes_max = bucket.policy.lock().local_bytes;
+        status.traffic = *bucket.traffic.lock();
+        (status.traffic.reads, status.traffic.evicted_bytes) = (self.gets(), bucket.gauge.evicted_bytes());
+        let Some(tier) = self.shared.rows.tier().ok().and_then(|tier| tier.value) else { return status };
+        status.folder = format!("{}/{}", tier.address.as_str().trim_end_matches('/'), bucket.folder_name(&tier));
+        status.phase = match tier.phase {
+            Phase::Probing => BucketPhase::Probing,
+            Phase::Attached => BucketPhase::Attached,
+            Phase::Detaching => BucketPhase::Detaching,
+            Phase::Detached => return status,
+        };
+        status.local_bytes = status.local_bytes_max.map(|_| bucket.gauge.local_bytes());
+        status.paces_puts = self.shared.reader.paces_puts();
+        status.scrub_period = bucket.policy.lock().scrub_interval.map(|period| period.as_secs());
+        if tier.phase == Phase::Attached {
+            let lacking_bytes = bucket.gauge.current_lacking_bytes(&self.shared.rows);
+            status.lacking_bytes = lacking_bytes.map(|bytes| bytes.min(tier.packed.bytes));
+            let scrubs = status.scrub_period.is_some() && self.current_leader() == Some(self.shared.identity.node);
+            let oldest = bucket.gauge.oldest_check().filter(|_| scrubs);
+            status.scrub_age = oldest.map(|time| self.shared.reader.clock.now().as_secs().saturating_sub(time));
+        }
+        let member = |(node, _)| {
+            let trouble = tier.report_of(node).and_then(|report| report.trouble.clone());
+            BucketMember::new(node, tier.is_ready(node), trouble.map(String::from))
+        };
+        status.members = self.memberships().borrow().membership.members().map(member).collect();
+        // Blocks from before the attachment count before they are queued.
+        let all = self.shared.rows.state();
+        status.backlog_blocks = all.blocks.saturating_sub(tier.packed.blocks);
+        status.backlog_bytes = all.bytes.saturating_sub(tier.packed.bytes);
+        describe_packs(&mut status, &tier);
+        status
+    }
+}
+
+// What a front end needs to serve cold blocks: read-ahead, and whether another node would serve them better.
+//
+// The gateway and the RPC read files in groups of 16 blocks. After the first group, they read ahead by up to 64 blocks
+// of the requested range. Read-ahead ends with the request, and is suspended while GETs are queued or slow.
+//
+// A read waits as long as data arrives. A native client waits beyond its timeout, up to an hour per request, while its
+// node receives 64 KiB about every 20 s. If a GET fails, or no data arrives for about 10 s, the node asks the other
+// members for a copy, and then fails the read. Later reads fail within a second, until the bucket responds again.
+//
+// A node without `local_bytes` that can't open the bucket stays ready until a cold read fails.
+impl Node {
+    /// Announces blocks that the caller will read soon. Those without a local copy are fetched from the bucket, if link
+    /// and memory have room. Dropping the result ends the requests and frees the bytes.
+    #[must_use]
+    pub fn read_ahead(&self, multihashes: &[Multihash]) -> Option<Box<dyn Send>> {
+        if self.shared.reader.bucket.traffic.lock().cold_reads == 0 {
+            return None;
+        }
+        let (reader, names) = (self.shared.reader.clone(), multihashes.to_vec());
+        // The handle holds the task's result, and so the blocks.
+        let task = runtime::spawn(async move {
+            let (has_copies, mut cold) = (reader.blocks.has_many(&names).await.ok()?, Vec::new());
+            for (name, has_copy) in names.iter().zip(has_copies) {
+                if !has_copy && let Some(at) = reader.rows.located(name).ok()? {
+                    cold.push((at.pack, u64::from(at.offset)..u64::from(at.offset) + u64::from(at.length)));
+                }
+            }
+            let tier = if cold.is_empty() { None } else { reader.rows.tier().ok()?.value }?;
+            reader.cache.read_ahead(&reader.bucket.folder(&tier).await.ok()?, cold)
+        });
+        Some(Box::new(task.abort_on_drop()))
+    }
+
+    /// Whether another cluster has taken over the bucket, or the bucket holds a newer history than this cluster's. The
+    /// node then refuses writes. The cluster records this finding, so it holds on every member and after restarts, until a
+    /// check of the bucket refutes it. Right after a start, this waits up to three seconds for the bucket to respond.
+    pub async fn is_replaced(&self) -> bool {
+        self.shared.writer.fence.is_replaced().await
+    }
+
+    /// Whether this node needs the bucket for reads and can't open it, while at least half of the voters report no trouble.
+    ///
+    /// False once an outage has reached all members: no other node would serve more.
+    #[must_use]
+    pub fn lacks_bucket_alone(&self) -> bool {
+        if self.shared.reader.bucket.failure().is_none() {
+            return false;
+        }
+        let (status, membership) = (self.bucket_status(), self.memberships().borrow().membership.clone());
+        let needs_it = 0 < status.cold_blocks && (status.local_bytes_max.is_some() || 0 < status.traffic.failed_reads);
+        // Without its own report, every member could take itself for the only one.
+        let has_reported = status.members.iter().any(|it| it.node == self.shared.identity.node && it.trouble.is_some());
+        let voters = status.members.iter().filter(|member| membership.is_voter(member.node));
+        let sound = voters.clone().filter(|member| member.trouble.is_none()).count();
+        needs_it && has_reported && voters.count() <= 2 * sound
+    }
+}
+
+// The restore point that a node asks for before a clean stop.
+//
+// If stopping this member will break the quorum, the others acknowledge no more writes, so the point is complete. It
+// fails if the bucket is down, the backlog is too large, a move has paused uploads, or the quorum broke early. The
+// writes are then still on the members' disks.
+impl Node {
+    /// Waits up to `patience` until the cluster's bucket has all writes, and tells whether it has. True without a bucket.
+    ///
+    /// Call this method only before [`finish`](Self::finish): the node may refuse writes afterwards. So do all
+    /// members, for a while, if their quorum ends with this node.
+    pub async fn save_to_bucket(&self, patience: Duration) -> bool {
+        // The shutdown begins here. Tasks exit when their writes are refused, and Raft has to outlive them.
+        self.shared.tasks.allow_ends();
+        if self.attached_tier().is_none() {
+            return true;
+        }
+        if self.superseded_by().is_some() {
+            return false;
+        }
+        // Without a quorum, these timeouts pass in full: one for the notice and three for reads. They must fit together.
+        let notice_timeout = self.adaptive_timeout(NOTICE_TIMEOUT, 1).min(NOTICE_TIMEOUT.max(patience / 3));
+        let quorum_timeout = self.adaptive_timeout(QUORUM_TIMEOUT, 1).min(QUORUM_TIMEOUT.max(patience / 6));
+        let saving = async {
+            if self.is_replaced().await {
+                return false;
+            }
+            // The node takes writes during the first point, which may have a long queue to pack. But those writes
+            // need most of the time for a point of their own.
+            drop(timeout(patience / 5, self.await_point(quorum_timeout)).await);
+            self.shared.writer.close_room();
+            record_stop(&self.shared.writer, &self.shared.reader, notice_timeout).await;
+            self.await_point(quorum_timeout).await;
+            // For the writes that were under way.
+            self.await_point(quorum_timeout).await;
+            true
+        };
+        let is_saved = timeout(patience, saving).await.unwrap_or(false);
+        if !is_saved {
+            warn!(advice = ADVICE, "stopping_with_unsaved_writes");
+        }
+        is_saved
+    }
+
+    /// Waits until the bucket has the present state.
+    async fn await_point(&self, quorum_timeout: Duration) {
+        let (reader, writer) = (&self.shared.reader, &self.shared.writer);
+        // The last members of a cluster have no quorum, and go by their own catalogs.
+        drop(timeout(quorum_timeout, reader.look_up(Consistency::Linearizable, |rows| rows.tier())).await);
+        let Some(Tier { id, changed, .. }) = self.attached_tier() else { return };
+        let saved = async {
+            while self.attached_tier().is_some_and(|tier| tier.saved() <= changed) {
+                sleep(PAUSE).await;
+            }
+        };
+        let ask = async {
+            for change in [HistoryChange::Keep, HistoryChange::Want] {
+                let command = ColdCommand { tier: id, change: ColdChange::History(change) };
+                while commit(writer, reader, command.clone()).await.is_err() {
+                    sleep(PAUSE).await;
+                }
+            }
+            core::future::pending::<()>().await;
+        };
+        tokio::select! {
+            biased;
+            () = saved => {}
+            () = ask => {}
+        }
+    }
+
+    fn attached_tier(&self) -> Option<Tier> {
+        self.shared.rows.tier().ok()?.value.filter(|tier| tier.phase == Phase::Attached)
+    }
+}
+
+/// Whether a move may leave objects behind in a bucket that can't be read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Loss {
+    Refused,
+    Accepted,
+}
+
+/// A few packs with live blocks; none only if there are none.
+fn some_live_packs(rows: &Rows) -> Result<Vec<Pack>, RowError> {
+    let mut after = Stamp::ZERO;
+    loop {
+        let page = rows.packs(after, usize::MAX)?;
+        let live: Vec<Pack> = page.iter().rev().filter(|pack| 0 < pack.live.blocks).take(8).copied().collect();
+        match page.last() {
+            Some(last) if live.is_empty() => after = last.id,
+            _ => return Ok(live),
+        }
+    }
+}
+
+fn unavailable(error: impl ToString) -> BucketError {
+    BucketError::Unavailable { what: error.to_string() }
+}
+
+fn describe_packs(status: &mut BucketStatus, tier: &Tier) {
+    (status.cold_blocks, status.cold_bytes) = (tier.packed.blocks, tier.packed.bytes);
+    (status.packs, status.pack_bytes, status.damaged_packs) = (tier.packs, tier.pack_bytes, tier.damaged_packs);
+    let newest = tier.published().next_back();
+    status.checkpoints = tier.published().count() as u64;
+    status.last_checkpoint = newest.map(|checkpoint| checkpoint.time);
+    status.last_point = tier.history.map(|history| history.newest.time).filter(|time| 0 < *time);
+    status.has_changed = newest.is_none_or(|checkpoint| checkpoint.begun < tier.changed);
+    (status.checkpoint_wanted, status.checkpoint_done) = (tier.checkpoint_wanted.0, newest.map_or(0, |it| it.begun.0));
+    (status.purge_wanted, status.purge_done) = (tier.purge_wanted.0, tier.purged.0);
+    status.awaits_adoption = !tier.former.is_empty();
+}
+
+const REPORTS_PAUSE: Duration = Duration::from_millis(20);
+
+/// Members look for a call every 300 beats.
+const CALL_BEATS: u32 = 450;
+const CALL_CHECK_BEATS: u32 = 10;
+
+const ADVICE: &str =
+    "the bucket may lack the last writes: keep the data directories until `blockraft bucket checkpoint` has succeeded";
+
+/// For a voter whose peers have crashed.
+const NOTICE_TIMEOUT: Duration = Duration::from_secs(3);
+
+const QUORUM_TIMEOUT: Duration = Duration::from_millis(300);
+
+const PAUSE: Duration = Duration::from_millis(20);
