@@ -1,5 +1,8 @@
 //! Collections with a bound on their length, enforced while decoding.
 
+use alloc::borrow::ToOwned;
+use alloc::string::String;
+use alloc::vec::Vec;
 use core::fmt;
 use core::marker::PhantomData;
 

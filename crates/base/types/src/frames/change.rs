@@ -1,5 +1,8 @@
 //! The encoding of a change of members, with bounded lengths.
 
+use alloc::string::String;
+use alloc::vec::Vec;
+
 use serde::{Deserialize, Serialize};
 
 use crate::frames::bounded;

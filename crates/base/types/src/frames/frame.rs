@@ -11,6 +11,8 @@
 //! The prelude tells a reader of a stream how much to read, and is checked against the kind's [`Limits`] before any
 //! allocation. The bodies never pass through serde: encoding borrows them, decoding slices the frame.
 
+use alloc::vec;
+use alloc::vec::Vec;
 use core::convert::Infallible;
 
 use bytes::Bytes;

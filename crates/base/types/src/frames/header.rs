@@ -3,6 +3,7 @@
 //! Serde reserves room for a sequence by the length in the input, up to 1 MiB at a time. The reader withholds the
 //! length from serde, so a collection grows only with the elements that really arrive.
 
+use alloc::vec::Vec;
 use core::convert::Infallible;
 
 use bytes::Bytes;

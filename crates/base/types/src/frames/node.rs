@@ -8,6 +8,8 @@
 //! proposed after its sender gave up and the cluster moved on. Commands and outcomes are encoded by the state machine,
 //! and the codec doesn't read them.
 
+use alloc::vec::Vec;
+
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
