@@ -18,6 +18,8 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
+#![expect(clippy::disallowed_methods, reason = "this module reads a directory, and nothing else in the crate uses it")]
+
 pub mod entries;
 pub mod names;
 pub mod sharding;

@@ -18,6 +18,8 @@
 //! A RocksDB log also has a `FORMAT` file, so each engine refuses the others' directories. No two engines share the
 //! name of any other file.
 
+#![expect(clippy::disallowed_methods, reason = "this module handles the files of logs, and nothing else in the crate uses it")]
+
 mod engine;
 mod format;
 mod locked;

@@ -4,6 +4,7 @@
 //! order of their heads, and are decoded as slices of the frame. The codec compares only the lengths of bodies; the
 //! receiver checks each body against the *digest* in its head.
 
+use alloc::string::String;
 use alloc::vec::Vec;
 
 use bytes::Bytes;
