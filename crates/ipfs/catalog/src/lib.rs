@@ -1,5 +1,7 @@
 //! The catalog: the replicated state machine that records which blocks exist and which pins protect them.
 //!
+//! This crate is internal to blockraft and has no stable API, except for [`MemoryTable`].
+//!
 //! The catalog applies committed log entries in order. It returns each command's outcome and the effects on stored
 //! block data. Replicas that have applied the same entries have identical catalogs.
 //!
@@ -107,7 +109,6 @@ pub use copies::{dump, pin_records, snapshot};
 pub use graph::{bond, cover, links, reach, vertex};
 pub use outcomes::{answers, applied, graph_outcome, outcome};
 pub use pins::{gradual, gradual_pin, label, notes, pin, pin_changes, pin_id, pin_reader, root_reader};
-#[doc(hidden)]
 pub use references::settings_records;
 pub use references::{inline_record, reference, reference_reader};
 pub use storage::{flusher, moment, record, row, row_names};
@@ -166,7 +167,6 @@ pub use references::folders::{FOLDERS_PIN, FOLDERS_REFERENCE, FoldersCommit};
 pub use references::inline_record::{ForeignRecord, RecordTooLong};
 pub use references::reference::{Reference, ReferenceChange, Target};
 pub use references::reference_reader::ReferencePage;
-#[doc(hidden)]
 pub use references::reserved::{OnRestore, Reserved};
 pub use sharing::public::PublicBlocks;
 pub use storage::flusher::{CatalogFlushError, CatalogFlusher};

@@ -330,7 +330,6 @@ impl<T: Table> CatalogReader<T> {
     }
 
     /// How many snapshots were installed since the catalog was opened. It rises before [`state`](Self::state) shows one.
-    #[doc(hidden)]
     #[must_use]
     pub fn installed_snapshots(&self) -> u64 {
         self.shared.installs()

@@ -3,7 +3,6 @@
 pub mod inline_record;
 pub mod reference;
 pub mod reference_reader;
-#[doc(hidden)]
 pub mod settings_records;
 
 pub(crate) mod folders;

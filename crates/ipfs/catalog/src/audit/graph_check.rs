@@ -45,7 +45,6 @@ impl GraphCheck {
     }
 
     /// Counts these blocks as missing, although the catalog lists them. The walk still follows their links.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_lost(self, lost: BTreeSet<Multihash>) -> Self {
         Self { lost, ..self }

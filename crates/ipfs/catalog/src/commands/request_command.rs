@@ -36,7 +36,6 @@ pub enum RequestCommand {
     /// Open an import. Unlike with [`Command::OpenImport`](crate::Command::OpenImport), a repetition tells the id.
     OpenImport(ImportHolder),
     /// Like [`AddPin`](Self::AddPin), but a new pin shares no subgraph. Only stored logs have this command.
-    #[doc(hidden)]
     AddPrivatePin(NewPin),
     /// Release a pin whose request has failed, unless the pin is complete, waits for blocks, or has other notes.
     AbandonPin {

@@ -43,7 +43,6 @@ pub enum OwnerChange {
 
 impl OwnerChange {
     /// The number of the upload that keeps `import` open.
-    #[doc(hidden)]
     #[must_use]
     pub fn upload_of(import: ImportId) -> u64 {
         (import.opened.0 << IMPORT_NUMBER_BITS) | (u64::from(import.number) % (1 << IMPORT_NUMBER_BITS)) | 1

@@ -92,7 +92,6 @@ impl<T: Table> CatalogReader<T> {
     }
 
     /// Those of `names` that an upload pays for and hasn't acknowledged, with the bytes paid.
-    #[doc(hidden)]
     pub fn charges_of_upload(
         &self,
         owner: &Owner,
@@ -156,7 +155,6 @@ impl<T: Table> CatalogReader<T> {
     }
 
     /// The [garbage](Waste::garbage_bytes) of all owners.
-    #[doc(hidden)]
     pub fn total_garbage_bytes(&self) -> Result<u64, RowError> {
         let view = self.view();
         let (_, keys) = self.moment(view.as_ref())?;
@@ -192,7 +190,6 @@ impl<T: Table> CatalogReader<T> {
     }
 
     /// The unpinned uploads of an owner that nobody else has stored, among the next [`LIST_LIMIT_MAX`] charged blocks.
-    #[doc(hidden)]
     pub fn sole_uploads(&self, owner: &Owner, after: Option<Multihash>) -> Result<AsOf<RowPage>, RowError> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
@@ -223,7 +220,6 @@ impl<T: Table> CatalogReader<T> {
     }
 
     /// The least size of a pin that has stopped at its owner's quota: what it holds, and the block that didn't fit.
-    #[doc(hidden)]
     pub fn least_pin_bytes(&self, pin: &GradualPin) -> Result<u64, RowError> {
         let next = pin.stopped_at.as_deref().filter(|name| pin.blocks == 0 || **name != pin.root.multihash);
         let Some(name) = next else { return Ok(pin.bytes) };

@@ -246,7 +246,6 @@ impl GradualPin {
     }
 
     /// Whether the pin holds the cluster's own data. Listings, sharing and removals by root pass over such a pin.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_internal(&self) -> bool {
         self.is_of_folders() || (self.owner.is_none() && self.name.as_str() == DENYLIST_PIN)

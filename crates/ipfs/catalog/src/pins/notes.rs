@@ -97,7 +97,6 @@ fn fit<'a>(notes: impl Iterator<Item = (&'a Label, &'a Label)> + Clone) -> bool 
 }
 
 /// Parses a pin id as it is displayed. Public only for the node.
-#[doc(hidden)]
 #[must_use]
 pub fn parse_id(text: &str) -> Option<PinId> {
     let (opened, number) = text.split_once('.')?;

@@ -91,7 +91,6 @@ impl PinRules<'_, '_> {
 
 impl GradualPin {
     /// The replaced pin, if this pin was opened only to hold its blocks while it got other metadata.
-    #[doc(hidden)]
     #[must_use]
     pub fn interim_for(&self) -> Option<PinId> {
         let id = parse_id(self.name.as_str().strip_prefix("replacing ")?)?;

@@ -51,7 +51,6 @@ impl Reference {
 
 impl Label {
     /// The prefix of each [`times_reference`](Self::times_reference).
-    #[doc(hidden)]
     pub const TIMES_PREFIX: &str = Reserved::ReferenceTimes.prefix();
 
     /// The reference that tells when this reference was changed; `None` for the program's own references.

@@ -95,7 +95,6 @@ pub const SETTINGS: &str = Reserved::Setting.prefix();
 
 /// The name of the pins of denylist files. It is hidden like [`FOLDERS_PIN`](crate::FOLDERS_PIN), so that no cleanup of
 /// pins loses a list.
-#[doc(hidden)]
 pub const DENYLIST_PIN: &str = "\0blockraft/denylist";
 
 /// The key of the setting that pauses pin expiry. Every value except `false` pauses it.
