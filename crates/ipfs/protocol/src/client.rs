@@ -42,7 +42,6 @@ mod status;
 pub mod swarm;
 mod swarm_frame;
 
-#[doc(hidden)]
 pub use any_request::AnyRequest;
 pub use audit::{AuditFinding, AuditScope, CatalogAlarm, CatalogAudit};
 pub use bucket::{BucketMember, BucketOperation, BucketPhase, BucketStatus, BucketTraffic};
@@ -54,10 +53,7 @@ pub use graph::{GraphAnswer, GraphOperation};
 pub use graph_change::GraphChange;
 pub use graph_frame::{GraphRequest, GraphResponse};
 pub use health::{NodeHealth, StoreHealth};
-#[doc(hidden)]
-pub use inspection::SettingStatus;
-pub use inspection::{Inspection, InspectionAnswer, ScrubCursor, ScrubPage};
-#[doc(hidden)]
+pub use inspection::{Inspection, InspectionAnswer, ScrubCursor, ScrubPage, SettingStatus};
 pub use key_report::{KeyReport, LackingKey};
 pub use leadership::{LeaderTransfer, TransferRefusal};
 pub use limits::{BLOCKS_MAX, RELEASE_BYTES_MAX, STATUS_ROWS_MAX};
@@ -71,7 +67,6 @@ pub use put_times::{Histogram, PutTimes, STAGE_BYTES_MAX, STAGES_MAX, StageTimes
 pub use put_times_frame::PutTimesRequest;
 pub use reference::{KeptVersions, ListedReference, Reference, ReferenceChange, Setting};
 pub use refusal::{GiveUpReason, LeaderHint, Refusal, RetryElsewhereReason, RetryLaterReason};
-#[doc(hidden)]
 pub use report::{MemberReport, PeerReport};
 pub use request::{Cursor, Operation, Request, UnverifiedBlock};
 pub use response::{Answer, ChangeMembersOutcome, DeleteOutcome, Found, ListedBlock, Presence, PutOutcome, Response};

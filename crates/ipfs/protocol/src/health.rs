@@ -31,18 +31,13 @@ mod ready;
 mod removal;
 mod verdict;
 
-#[doc(hidden)]
-pub use can_stop::can_stop_named;
-pub use can_stop::{StopVerdict, can_stop, committed};
+pub use can_stop::{StopVerdict, can_stop, can_stop_named, committed};
 pub use diagnosis::{catalog_fault, catch_up, member_problems};
-#[doc(hidden)]
 pub use names::Names;
-#[doc(hidden)]
 pub use next_step::NextStep;
 pub use observation::{ClockOffset, NoReport, Observation, Observations};
 pub use problem::{Problem, ProblemKind};
 pub use ready::ReadyFacts;
-#[doc(hidden)]
 pub use removal::{RemovalVerdict, can_remove, furthest_applied};
 pub use verdict::{State, Verdict};
 

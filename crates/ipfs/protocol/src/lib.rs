@@ -1,5 +1,7 @@
 //! The client protocol ([`client`]) and the [`snapshot`] format of a blockraft node.
 //!
+//! This crate is internal to blockraft and has no stable API. Use it through `blockraft-client`.
+//!
 //! Each request and response is a [frame](blockraft_types::frames::frame): a versioned prelude, a postcard header and raw bodies.
 //!
 //! # Dependencies

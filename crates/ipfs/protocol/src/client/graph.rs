@@ -27,18 +27,18 @@ use crate::client::reference::{
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum GraphOperation {
-    #[doc(hidden)]
+    /// Retired: open an import.
     RetiredOpenImport,
     /// Keep an import open for another lease.
     KeepImport {
         /// The import.
         import: ImportId,
     },
-    #[doc(hidden)]
+    /// Retired: end an import.
     RetiredEndImport(ImportId),
-    #[doc(hidden)]
+    /// Retired: add a pin.
     RetiredPin(Vertex, PinExtent),
-    #[doc(hidden)]
+    /// Retired: remove a pin.
     RetiredUnpin(Vertex, PinExtent),
     /// List pins, in the order of their roots' multihashes.
     Pins {
@@ -74,13 +74,13 @@ pub enum GraphOperation {
         /// How recent the answer must be.
         consistency: Consistency,
     },
-    #[doc(hidden)]
+    /// Retired: change a reference.
     RetiredChangeReference(ReferenceChange),
-    #[doc(hidden)]
+    /// Retired: publish an import under a reference.
     RetiredPublish(ImportId, ReferenceChange),
-    #[doc(hidden)]
+    /// Retired: add a named pin.
     RetiredPinNamed(Vertex, PinExtent, String),
-    #[doc(hidden)]
+    /// Retired: remove pins by name.
     RetiredUnpinNamed(Vertex, PinExtent, Option<String>),
     /// List the pins that have names or lack blocks, the oldest first.
     NamedPins {
@@ -101,7 +101,7 @@ pub enum GraphOperation {
         /// The `next` of the page before; `None` for the first page.
         after: Option<PinId>,
     },
-    #[doc(hidden)]
+    /// Retired: add a pin with notes.
     RetiredPinNoted(
         Vertex,
         PinExtent,
@@ -134,7 +134,6 @@ pub enum GraphOperation {
     /// Read the garbage of at most [`OWNERS_MAX`] owners.
     OwnerGarbage(#[serde(deserialize_with = "bounded::vec::<_, _, OWNERS_MAX>")] Vec<String>),
     /// Wait until the cluster has version 9. The response is `ReferenceChanged`. Clients of release 0.7.0 send this.
-    #[doc(hidden)]
     RequireDenylistsVersion,
 }
 
@@ -242,7 +241,6 @@ pub enum GraphAnswer {
         reason: String,
     },
     /// Never sent; keeps the positions of the later variants.
-    #[doc(hidden)]
     RetiredUnpinned,
     /// A page of pins. It may be empty although further pages follow.
     Pins {

@@ -34,15 +34,12 @@ pub enum Inspection {
     /// Asks for the cluster's time.
     Time,
     /// Asks for the node's report for the health verdict.
-    #[doc(hidden)]
     Report,
     /// Asks the leader to transfer leadership to this voter, or to the best one. For the administrator alone.
     TransferLeadership(Option<NodeId>),
     /// Asks whether local programs get HTTP access without a token that remote clients wouldn't get.
-    #[doc(hidden)]
     TrustsLoopback,
     /// Asks whether the latest value of a cluster-wide setting is in force, by the SHA2-256 hash of its key.
-    #[doc(hidden)]
     Setting(Multihash),
 }
 
@@ -68,22 +65,18 @@ pub enum InspectionAnswer {
     /// The cluster's time; `None` unless the node knows the clocks of a majority of the voters.
     Time(Option<ClusterTime>),
     /// The node's report for the health verdict.
-    #[doc(hidden)]
     Report(Box<MemberReport>),
     /// The result of a leadership transfer.
     Leadership(Result<LeaderTransfer, TransferRefusal>),
     /// Whether local programs need no token.
-    #[doc(hidden)]
     TrustsLoopback(bool),
     /// Whether a cluster-wide setting is in force.
-    #[doc(hidden)]
     Setting(SettingStatus),
 }
 
 /// Whether the latest value of a cluster-wide setting is in force at a node.
 ///
 /// The order of the variants is part of the wire format.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum SettingStatus {

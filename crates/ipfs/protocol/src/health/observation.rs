@@ -136,7 +136,6 @@ impl Observations {
 
     /// Whether `member` has undone the forced recovery behind the cluster of `recovered`. Such a cluster has the
     /// recovered node and a later term, but not that member.
-    #[doc(hidden)]
     #[must_use]
     pub fn has_undone(member: &MemberReport, recovered: &MemberReport) -> bool {
         let Some(group) = recovered.group() else { return false };
@@ -174,7 +173,6 @@ impl Observations {
     }
 
     /// A node of another history, if a responding node has fenced itself because of it.
-    #[doc(hidden)]
     #[must_use]
     pub fn replaced_by(&self) -> Option<NodeId> {
         self.reports().find_map(replaced_by)

@@ -102,7 +102,6 @@ impl Problem {
     }
 
     /// The problem in words, with the members' names.
-    #[doc(hidden)]
     #[must_use]
     pub fn describe(&self, names: &Names) -> String {
         let mut text = match self.node {

@@ -115,14 +115,12 @@ impl Verdict {
     }
 
     /// Uses the members' names in the summary and the next step.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_names(self, names: Names) -> Self {
         Self { next_step: self.step.as_ref().map(|step| step.describe(&names)), names, ..self }
     }
 
     /// The value that [`next_step`](Self::next_step) puts into words.
-    #[doc(hidden)]
     #[must_use]
     pub const fn step(&self) -> Option<&NextStep> {
         self.step.as_ref()
@@ -130,7 +128,6 @@ impl Verdict {
 
     /// The text of everything that is wrong, with the affected node: the [`problems`](Self::problems), then IPNS names
     /// without a key, a name of several keys, and damaged key files.
-    #[doc(hidden)]
     #[must_use]
     pub fn findings(&self) -> Vec<(Option<NodeId>, String)> {
         let keyless =
