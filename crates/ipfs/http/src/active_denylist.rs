@@ -42,7 +42,6 @@ impl ActiveDenylist {
     }
 
     /// Replaces or removes one of the cluster's lists.
-    #[doc(hidden)]
     pub fn replace_named(&self, name: &str, list: Option<Denylist>) {
         let _old = {
             let mut lists = self.0.write();

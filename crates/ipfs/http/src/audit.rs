@@ -2,7 +2,7 @@
 
 use axum::http::request::Parts;
 use axum::http::{Extensions, Method, StatusCode};
-use blockraft_node::request_record::{Log, RequestRecord};
+use blockraft_node::internal::{Log, RequestRecord};
 
 use crate::caller::Caller;
 use crate::connections::source::Source;

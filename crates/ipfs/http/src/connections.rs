@@ -25,7 +25,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::body::HttpBody;
 use axum::http::{HeaderValue, Request, header};
-use blockraft_files::MemoryBudget;
+use blockraft_files::internal::MemoryBudget;
 use futures::StreamExt;
 use futures::channel::mpsc;
 use futures::future::{BoxFuture, join};

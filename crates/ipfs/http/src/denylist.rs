@@ -130,7 +130,6 @@ impl Denylist {
     }
 
     /// The number of denials that `new` doesn't repeat in any spelling. A wider rule of `new` may still cover them.
-    #[doc(hidden)]
     #[must_use]
     pub fn denials_dropped_by(&self, new: &Self) -> usize {
         let pairs = self.exact.paired_with(&new.exact).chain(self.hashed.paired_with(&new.hashed));
@@ -141,7 +140,6 @@ impl Denylist {
     }
 
     /// A warning for each kind of rule in `text` that can never match as part of this list.
-    #[doc(hidden)]
     #[must_use]
     pub fn warnings(&self, text: &str) -> Vec<String> {
         let is_below_denial = |subject: &Subject, names: &[Bytes]| self.denial_above(subject, names).is_some();
@@ -162,7 +160,6 @@ impl Denylist {
     ///
     /// # Errors
     /// Those of `source`, or [`io::ErrorKind::InvalidData`] for a line that is no rule.
-    #[doc(hidden)]
     pub fn from_reader(source: impl BufRead) -> io::Result<Self> {
         let invalid = |_| io::Error::new(io::ErrorKind::InvalidData, "a line is not a valid rule");
         let (mut source, mut start) = (source.lines(), String::new());

@@ -7,8 +7,7 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use std::{fmt, mem};
 
-use blockraft_files::dag::directory::{DirectoryIndex, DirectoryNode};
-use blockraft_files::{MemoryBudget, Reservation};
+use blockraft_files::internal::{DirectoryIndex, DirectoryNode, MemoryBudget, Reservation};
 use parking_lot::Mutex;
 
 /// Evicts the oldest entries, but gives those that were used meanwhile a second chance.

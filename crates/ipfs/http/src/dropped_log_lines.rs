@@ -3,7 +3,6 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Adds one to `blockraft_log_lines_dropped_total`. Only for the `blockraft` binary.
-#[doc(hidden)]
 pub fn count_dropped_log_line() {
     DROPPED.fetch_add(1, Ordering::Relaxed);
 }

@@ -6,8 +6,10 @@ use std::sync::LazyLock;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Cid, HashCode, Multihash, PutOutcome};
-use blockraft_files::{AccessError, BlockAccess, MemoryBudget};
-use blockraft_node::{Consistency, Node, Upload};
+use blockraft_files::internal::MemoryBudget;
+use blockraft_files::{AccessError, BlockAccess};
+use blockraft_node::internal::Upload;
+use blockraft_node::{Consistency, Node};
 
 use crate::node_access::NodeAccess;
 use crate::read_filter::ReadFilter;

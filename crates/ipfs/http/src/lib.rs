@@ -1,5 +1,7 @@
 //! The HTTP server of a blockraft node: IPFS gateway, Kubo RPC, Pinning Service API, web page, health and metrics.
 //!
+//! This crate is internal to blockraft and has no stable API.
+//!
 //! Existing IPFS clients can connect to any node of a cluster and see the same content. To serve a running node, set
 //! the addresses in an [`HttpConfig`], call [`Server::bind`], and await [`Server::run`]. The manual lists all routes in
 //! `docs/reference/http-api.md`.
@@ -58,18 +60,15 @@ mod visibility;
 pub use active_denylist::ActiveDenylist;
 pub use add_defaults::{AddDefaults, ParseAddDefaultsError};
 pub use api_origin::{ApiOrigin, ParseApiOriginError};
-#[doc(hidden)]
 pub use connections::drain::Drain;
 pub use connections::trusted_proxy::{ParseTrustedProxyError, TrustedProxy};
 pub use denylist::Denylist;
-#[doc(hidden)]
 pub use dropped_log_lines::count_dropped_log_line;
 pub use gateway_url::GatewayUrl;
 pub use hosts::Hosts;
 pub use node_access::NodeAccess;
 pub use served::HttpConfig;
 pub use server::Server;
-#[doc(hidden)]
 pub use site_check::is_symbolic_link;
 pub use site_check::redirects_warnings;
 pub use tls::Tls;

@@ -2,7 +2,8 @@
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Multihash, PutOutcome};
-use blockraft_files::{AccessError, BlockAccess, MemoryBudget};
+use blockraft_files::internal::MemoryBudget;
+use blockraft_files::{AccessError, BlockAccess};
 use blockraft_node::{Consistency, Node, Outcome, WriteError, Written};
 
 /// Access to the blocks of a cluster through a node.

@@ -3,7 +3,8 @@
 use blockraft_blocks::Cid;
 use blockraft_files::dag::metadata::Metadata;
 use blockraft_files::dag::node::UnixFsNode;
-use blockraft_files::{BlockAccess, Content, OpenError, decode_aside, open_with_metadata};
+use blockraft_files::internal::decode_aside;
+use blockraft_files::{BlockAccess, Content, OpenError, open_with_metadata};
 
 use crate::read_ahead::EntryAccess;
 

@@ -5,9 +5,8 @@ use std::ops::Range;
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Cid, CidTarget, Multihash, PutOutcome};
 use blockraft_files::dag::entry::Entry;
-use blockraft_files::{
-    AbsentBlock, AccessError, BlockAccess, CatError, FetchError, ListError, MemoryBudget, Reservation, download_opened,
-};
+use blockraft_files::internal::{MemoryBudget, Reservation, download_opened};
+use blockraft_files::{AbsentBlock, AccessError, BlockAccess, CatError, FetchError, ListError};
 use bytes::Bytes;
 use futures::stream::BoxStream;
 

@@ -166,14 +166,12 @@ impl Server {
     }
 
     /// The members' names in `/overview`. Only for `blockraft-server`, which knows them.
-    #[doc(hidden)]
     #[must_use]
     pub fn member_names(&self) -> watch::Sender<BTreeMap<NodeId, String>> {
         self.served.member_names.clone()
     }
 
     /// The handle for a graceful shutdown. Only for `blockraft-server`, which drains before it stops the node.
-    #[doc(hidden)]
     #[must_use]
     pub fn drain(&self) -> Drain {
         self.drain.clone()

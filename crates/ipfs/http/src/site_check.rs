@@ -10,7 +10,6 @@ use crate::gateway::redirects::{Destination, Redirects, redirects_mistakes};
 use crate::gateway::refusal::Refusal;
 
 /// Whether `root` is a symbolic link, whose text a site would serve. False if the root can't be read.
-#[doc(hidden)]
 pub async fn is_symbolic_link<A: BlockAccess>(access: &A, root: &Cid) -> bool {
     root.codec() == Codec::DAG_PB && matches!(Box::pin(open(access, root)).await, Ok(Content::Symlink { .. }))
 }

@@ -9,7 +9,7 @@ use axum::http::StatusCode;
 use axum::http::header::HOST;
 use axum::http::uri::Authority;
 use axum::middleware::{Next, from_fn};
-use blockraft_node::request_record::Log;
+use blockraft_node::internal::Log;
 use tokio::time::Instant;
 
 use crate::audit::{self, Logged};

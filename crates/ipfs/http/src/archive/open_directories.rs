@@ -5,7 +5,8 @@ use std::io;
 
 use blockraft_blocks::Cid;
 use blockraft_files::dag::entry::Entry;
-use blockraft_files::{AccessError, BlockAccess, LinkStack, ListError, Reservation, list};
+use blockraft_files::internal::{LinkStack, Reservation};
+use blockraft_files::{AccessError, BlockAccess, ListError, list};
 use bytes::Bytes;
 use futures::stream::BoxStream;
 use futures::{FutureExt, StreamExt, TryStreamExt};

@@ -13,7 +13,7 @@ use axum::http::header::{CONTENT_LENGTH, TRAILER, TRANSFER_ENCODING, USER_AGENT}
 use axum::http::{HeaderMap, StatusCode, Version};
 use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
-use blockraft_files::{MemoryBudget, Reservation};
+use blockraft_files::internal::{MemoryBudget, Reservation};
 use bytes::Bytes;
 use futures::{StreamExt, stream};
 use tokio::task::coop::consume_budget;

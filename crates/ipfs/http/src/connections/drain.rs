@@ -15,7 +15,6 @@ use tokio::time::{sleep, timeout};
 use crate::connections::room::Guest;
 
 /// Drains the connections of a server. Only for `blockraft-server`.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct Drain {
     /// Each listener keeps a receiver until its last connection has closed.

@@ -6,7 +6,7 @@ use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
-use blockraft_files::{MemoryBudget, Reservation};
+use blockraft_files::internal::{MemoryBudget, Reservation};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// A stream whose reads are short until the budget has granted [`READ_BUFFER_BYTES_MAX`].

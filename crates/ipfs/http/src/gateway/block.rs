@@ -4,7 +4,8 @@ use axum::body::Body;
 use axum::http::{StatusCode, header};
 use axum::response::Response;
 use blockraft_blocks::{Cid, CidTarget, Codec};
-use blockraft_files::{AbsentBlock, BlockAccess, FetchError, download};
+use blockraft_files::internal::download;
+use blockraft_files::{AbsentBlock, BlockAccess, FetchError};
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 

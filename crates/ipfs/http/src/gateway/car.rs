@@ -8,10 +8,8 @@ use blockraft_blocks::{Block, Cid, CidTarget, Codec, HashCode};
 use blockraft_files::dag::car::CarEncoder;
 use blockraft_files::dag::links::{LinksLimits, links};
 use blockraft_files::dag::walk::{Budgets, Repeats, UnknownCodecs, Visit, WalkOptions};
-use blockraft_files::{
-    AbsentBlock, AccessError, BlockAccess, CatError, CidMap, FetchError, VisitError, decode_aside, download_block,
-    visits_large,
-};
+use blockraft_files::internal::{CidMap, decode_aside, download_block, visits_large};
+use blockraft_files::{AbsentBlock, AccessError, BlockAccess, CatError, FetchError, VisitError};
 use bytes::Bytes;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Cid, Multihash, PutOutcome};
-use blockraft_files::dag::directory::{DirectoryIndex, DirectoryNode};
-use blockraft_files::{AccessError, BlockAccess, MemoryBudget};
+use blockraft_files::internal::{DirectoryIndex, DirectoryNode, MemoryBudget};
+use blockraft_files::{AccessError, BlockAccess};
 use blockraft_node::{Consistency, ReadError};
 use bytes::Bytes;
 use thiserror::Error;

@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use axum::http::StatusCode;
 use blockraft_blocks::{Block, Cid, CidTarget, Codec};
-use blockraft_files::dag::directory::{DirectoryIndex, DirectoryNode, LinkTarget};
 use blockraft_files::dag::path::ContentPath;
 use blockraft_files::dag::value::{NoSuchStep, Value};
 use blockraft_files::dag::{codec, dag_jose};
-use blockraft_files::{AbsentBlock, BlockAccess, FetchError, decode_aside};
+use blockraft_files::internal::{DirectoryIndex, DirectoryNode, LinkTarget, decode_aside};
+use blockraft_files::{AbsentBlock, BlockAccess, FetchError};
 use bytes::Bytes;
 
 use crate::gateway::public_blocks::PublicBlocks;

@@ -4,9 +4,10 @@ use axum::body::Body;
 use axum::http::{StatusCode, header};
 use axum::response::Response;
 use blockraft_blocks::Codec;
+use blockraft_files::BlockAccess;
 use blockraft_files::dag::codec;
 use blockraft_files::dag::value::Value;
-use blockraft_files::{BlockAccess, decode_aside};
+use blockraft_files::internal::decode_aside;
 
 use crate::gateway::asked::Asked;
 use crate::gateway::block::read;

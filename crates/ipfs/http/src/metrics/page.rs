@@ -29,7 +29,7 @@ pub(crate) struct Measured {
     pub(crate) https_end: Option<i64>,
     pub(crate) is_insecure: bool,
     pub(crate) overloads: u64,
-    pub(crate) memory_budget: blockraft_files::MemoryBudget,
+    pub(crate) memory_budget: blockraft_files::internal::MemoryBudget,
     pub(crate) traffic: Arc<Traffic>,
     pub(crate) pins: Option<PinCount>,
     pub(crate) is_expiry_paused: Option<bool>,

@@ -7,12 +7,14 @@ use async_trait::async_trait;
 use axum::response::Response;
 use blockraft_blocks::{Block, Cid, Multihash, PutOutcome};
 use blockraft_files::dag::directory::symlink_with;
+use blockraft_files::internal::MemoryBudget;
 use blockraft_files::{
-    AccessError, AddedEntry, BlockAccess, BlockSink, HashOnly, MemoryBudget, TreeBuilder, TreeError, TreeOptions,
-    add_file_with, write,
+    AccessError, AddedEntry, BlockAccess, BlockSink, HashOnly, TreeBuilder, TreeError, TreeOptions, add_file_with,
+    write,
 };
+use blockraft_node::internal::UploadKind;
 use blockraft_node::swarm::{SHARED_PREFIX, Sharing};
-use blockraft_node::{Node, PinExtent, PinOptions, UploadKind};
+use blockraft_node::{Node, PinExtent, PinOptions};
 use bytes::Bytes;
 
 use crate::rpc::add_limits::{PartCount, check_directories, clean_path};

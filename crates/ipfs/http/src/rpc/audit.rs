@@ -2,7 +2,7 @@
 
 use axum::http::Method;
 use axum::http::request::Parts;
-use blockraft_node::request_record::{Log, RequestRecord};
+use blockraft_node::internal::{Log, RequestRecord};
 
 use crate::audit::{self, Logged};
 use crate::caller::Caller;

@@ -2,9 +2,11 @@
 
 use axum::response::Response;
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
+use blockraft_files::BlockAccess;
 use blockraft_files::dag::dag_jose;
-use blockraft_files::{BlockAccess, download_block};
-use blockraft_node::{DeleteOutcome, Node, Obstacle, PinExtent, UploadKind, WriteError};
+use blockraft_files::internal::download_block;
+use blockraft_node::internal::UploadKind;
+use blockraft_node::{DeleteOutcome, Node, Obstacle, PinExtent, WriteError};
 use futures::{StreamExt, stream};
 use serde_json::json;
 

@@ -9,9 +9,9 @@ use axum::http::{HeaderMap, Request, StatusCode, Version};
 use axum::response::Response;
 use blockraft_blocks::{Cid, CidTarget};
 use blockraft_input::text;
-use blockraft_node::request_record::RequestRecord;
+use blockraft_node::internal::{RequestRecord, UploadKind};
 use blockraft_node::swarm::Swarm;
-use blockraft_node::{Account, Consistency, Node, PinSet, UploadKind};
+use blockraft_node::{Account, Consistency, Node, PinSet};
 use bytes::Bytes;
 use futures::FutureExt;
 use serde_json::Value;
@@ -108,8 +108,8 @@ impl Call {
     }
 
     /// Stores blocks without a pin, which the caller's quota pays for.
-    pub(crate) fn unpinned_upload(&self) -> blockraft_node::Upload {
-        blockraft_node::Upload::new(self.caller.pins(self.node()), self.account.clone(), UploadKind::Unpinned)
+    pub(crate) fn unpinned_upload(&self) -> blockraft_node::internal::Upload {
+        blockraft_node::internal::Upload::new(self.caller.pins(self.node()), self.account.clone(), UploadKind::Unpinned)
     }
 
     /// The caller's pins and account, for uploads that end with pins if `pins` holds.

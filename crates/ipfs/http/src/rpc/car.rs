@@ -5,8 +5,10 @@ use std::mem;
 
 use axum::response::Response;
 use blockraft_files::dag::car::CarOptions;
-use blockraft_files::{export_pieces, import as read_car};
-use blockraft_node::{BucketPhase, PinExtent, UploadKind};
+use blockraft_files::import as read_car;
+use blockraft_files::internal::export_pieces;
+use blockraft_node::internal::UploadKind;
+use blockraft_node::{BucketPhase, PinExtent};
 use futures::StreamExt;
 use serde_json::{Value, json};
 
@@ -61,7 +63,7 @@ impl Importing {
     /// Returns the line with the statistics.
     async fn run(
         &self,
-        access: &blockraft_node::Upload,
+        access: &blockraft_node::internal::Upload,
         upload: &mut Upload,
         output: &Output,
     ) -> Result<Value, Failure> {

@@ -2,7 +2,8 @@
 
 use axum::response::Response;
 use blockraft_blocks::Codec;
-use blockraft_files::{Content, OpenError, download, open};
+use blockraft_files::internal::download;
+use blockraft_files::{Content, OpenError, open};
 use futures::StreamExt;
 
 use crate::rpc::call::Call;

@@ -3,8 +3,9 @@
 use axum::response::Response;
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
 use blockraft_catalog::PinRoot;
+use blockraft_files::BlockAccess;
 use blockraft_files::dag::codec as values;
-use blockraft_files::{BlockAccess, CidMap, Reservation, decode_aside};
+use blockraft_files::internal::{CidMap, Reservation, decode_aside};
 use bytes::Bytes;
 use serde_json::json;
 

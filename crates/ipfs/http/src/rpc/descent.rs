@@ -6,7 +6,7 @@ use blockraft_blocks::{Cid, Codec};
 use blockraft_catalog::PinRoot;
 use blockraft_files::dag::dag_pb::PbNode;
 use blockraft_files::dag::links::{LinksLimits, links};
-use blockraft_files::{CidMap, LinkStack, decode_aside, decoding_cost};
+use blockraft_files::internal::{CidMap, LinkStack, decode_aside, decoding_cost};
 use blockraft_node::Node;
 use bytes::Bytes;
 use tokio::task::coop::consume_budget;

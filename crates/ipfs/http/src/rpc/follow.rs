@@ -6,7 +6,8 @@ use blockraft_files::dag::dag_pb::PbNode;
 use blockraft_files::dag::node::UnixFsNode;
 use blockraft_files::dag::path::{ContentPath, ParsePathError, ResolveError};
 use blockraft_files::dag::value::Value;
-use blockraft_files::{ResolvePathError, decode_aside, resolve};
+use blockraft_files::internal::decode_aside;
+use blockraft_files::{ResolvePathError, resolve};
 use blockraft_node::swarm::Swarm;
 use bytes::Bytes;
 

@@ -198,7 +198,7 @@ const PIECES_MAX: usize = 16;
 
 #[cfg(test)]
 mod tests {
-    use blockraft_files::MemoryBudget;
+    use blockraft_files::internal::MemoryBudget;
     use http_body_util::BodyExt;
 
     use super::{Form, LateFailure, stream};

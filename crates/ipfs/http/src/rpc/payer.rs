@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use blockraft_node::{Account, PinSet, Upload, UploadKind};
+use blockraft_node::internal::{Upload, UploadKind};
+use blockraft_node::{Account, PinSet};
 
 /// Starts the uploads of a call.
 #[derive(Clone)]

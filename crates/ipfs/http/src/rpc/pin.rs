@@ -8,7 +8,7 @@ use std::time::Duration;
 use axum::response::Response;
 use blockraft_blocks::Cid;
 use blockraft_catalog::{Label, ORDER_NOTE, PinRoot, Vertex};
-use blockraft_files::{CidMap, LinkStack};
+use blockraft_files::internal::{CidMap, LinkStack};
 use blockraft_node::swarm::SHARED_PREFIX;
 use blockraft_node::{Node, PinError, PinExtent, PinInfo, PinOptions, PinSet, ReadError, UnpinExtents, UnpinOptions};
 use serde_json::{Value, json};

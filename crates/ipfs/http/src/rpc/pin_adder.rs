@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::PinId;
+use blockraft_node::internal::UploadKind;
 use blockraft_node::swarm::{FetchError, FetchRequest};
-use blockraft_node::{Consistency, PinError, PinOptions, PinSet, PinState, UploadKind};
+use blockraft_node::{Consistency, PinError, PinOptions, PinSet, PinState};
 use tokio::time::sleep;
 
 use crate::empty_folder;

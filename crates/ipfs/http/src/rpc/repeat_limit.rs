@@ -3,7 +3,7 @@
 use std::io;
 
 use blockraft_blocks::Cid;
-use blockraft_files::{CidMap, MemoryBudget};
+use blockraft_files::internal::{CidMap, MemoryBudget};
 
 /// Allows any number of different CIDs, and repeats in proportion to them.
 pub(crate) struct RepeatLimit {
@@ -39,7 +39,7 @@ const STEPS_PER_CID: u64 = 64;
 #[cfg(test)]
 mod tests {
     use blockraft_blocks::{Block, Codec, HashCode};
-    use blockraft_files::MemoryBudget;
+    use blockraft_files::internal::MemoryBudget;
 
     use super::RepeatLimit;
 

@@ -5,8 +5,9 @@ use std::mem::take;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Cid, Multihash, PutOutcome};
-use blockraft_files::{AccessError, BlockAccess, MemoryBudget};
-use blockraft_node::Upload;
+use blockraft_files::internal::MemoryBudget;
+use blockraft_files::{AccessError, BlockAccess};
+use blockraft_node::internal::Upload;
 use parking_lot::Mutex;
 
 /// An access that remembers the last [`NAMES_MIN`] blocks at least. An import puts the first 16 roots of a file last.

@@ -4,7 +4,7 @@ use std::io;
 use std::sync::Arc;
 
 use blockraft_blocks::Codec;
-use blockraft_node::request_record::{Log, RequestRecord};
+use blockraft_node::internal::{Log, RequestRecord};
 use blockraft_node::{Owner, OwnerUpdate, PinOptions};
 use parking_lot::Mutex;
 use serde_json::{Value, json};

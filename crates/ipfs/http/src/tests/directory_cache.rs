@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
-use blockraft_files::MemoryBudget;
-use blockraft_files::dag::directory::{DirectoryBuilder, DirectoryIndex, DirectoryNode};
+use blockraft_files::dag::directory::DirectoryBuilder;
 use blockraft_files::dag::entry::Entry;
 use blockraft_files::dag::profile::Profile;
+use blockraft_files::internal::{DirectoryIndex, DirectoryNode, MemoryBudget};
 use blockraft_node::{PinExtent, PinOptions, UnpinExtents, UnpinOptions};
 
 use crate::HttpConfig;

@@ -9,7 +9,7 @@ use axum::Router;
 use axum::body::Body;
 use axum::http::Request;
 use axum::routing::post;
-use blockraft_files::MemoryBudget;
+use blockraft_files::internal::MemoryBudget;
 use bytes::Bytes;
 use futures::poll;
 use h2::client::SendRequest;

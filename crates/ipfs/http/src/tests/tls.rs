@@ -8,7 +8,7 @@ use axum::Router;
 use axum::body::Body;
 use axum::http::{HeaderName, Request, Response, StatusCode};
 use axum::routing::get;
-use blockraft_files::MemoryBudget;
+use blockraft_files::internal::MemoryBudget;
 use futures::{StreamExt, stream};
 use h2::client::SendRequest;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

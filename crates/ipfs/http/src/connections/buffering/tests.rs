@@ -3,7 +3,7 @@ use std::task::{Context, Poll, Waker};
 
 use axum::body::{Body, to_bytes};
 use axum::response::Response;
-use blockraft_files::MemoryBudget;
+use blockraft_files::internal::MemoryBudget;
 use futures::{poll, stream};
 use tokio::time::timeout;
 

@@ -4,7 +4,7 @@ use std::convert::Infallible;
 
 use axum::body::Body;
 use axum::http::{Request, Response};
-use blockraft_files::MemoryBudget;
+use blockraft_files::internal::MemoryBudget;
 use futures::StreamExt;
 use hyper::body::Incoming;
 use hyper::server::conn::http1;

@@ -1,7 +1,8 @@
 //! The mutable folders as a caller may change them.
 
 use blockraft_files::mutable::Change;
-use blockraft_node::{Folders, FoldersError, Node, Upload};
+use blockraft_node::internal::Upload;
+use blockraft_node::{Folders, FoldersError, Node};
 
 use crate::rpc::call::Call;
 use crate::token::Scope;

@@ -2,8 +2,9 @@
 
 use axum::response::Response;
 use blockraft_blocks::Cid;
+use blockraft_files::internal::{CidMap, LinkStack, download};
 use blockraft_files::mutable::{Draft, FolderError, FolderPath, Stat};
-use blockraft_files::{CatError, CidMap, EntryKind, FetchError, LinkStack, download};
+use blockraft_files::{CatError, EntryKind, FetchError};
 use blockraft_node::{ErrorKind, Node};
 use bytes::Bytes;
 use futures::future::BoxFuture;
