@@ -68,11 +68,9 @@ pub mod folders_course;
 pub mod forwarding;
 pub mod freshness;
 pub mod import_watch;
-#[doc(hidden)]
 pub mod pacing;
 pub mod pin_course;
 pub mod read_course;
-#[doc(hidden)]
 pub mod settings_store;
 #[cfg(test)]
 mod testing;

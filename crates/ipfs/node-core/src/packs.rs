@@ -18,7 +18,6 @@
 //! backup, and uploading a block again repairs all backups. An index can be rebuilt from its pack.
 
 pub mod chunk;
-#[doc(hidden)]
 pub mod forks;
 pub mod index;
 pub mod layout;

@@ -33,10 +33,11 @@ pub struct CatalogMachine<P = BlockPayload> {
 }
 
 /// Lets a simulator check each change of a state machine, before any client learns of it.
-#[doc(hidden)]
 pub trait MachineObserver<P>: core::fmt::Debug + Send + Sync {
+    /// Called after `machine` has applied `entries`.
     fn applied(&self, machine: &CatalogMachine<P>, entries: &[Entry], outputs: &[Vec<AnyOutcome>]);
 
+    /// Called after `machine` has installed a snapshot.
     fn installed(&self, machine: &CatalogMachine<P>);
 }
 
@@ -76,7 +77,7 @@ impl<P> CatalogMachine<P> {
         self.catalog.limit_steps(limits);
     }
 
-    #[doc(hidden)]
+    /// Reports every later change to `observer`.
     pub fn observe(&mut self, observer: Arc<dyn MachineObserver<P>>) {
         self.observer = Some(observer);
     }

@@ -19,7 +19,6 @@ impl Folder {
     /// The id for a move that accepts data loss, made from a random number. The id tells the members of that choice.
     ///
     /// A move accepts data loss exactly if this function leaves its id unchanged.
-    #[doc(hidden)]
     #[must_use]
     pub const fn lossy_move_id(random: u64) -> u64 {
         random | 0xffff_ffff_0000_0000
@@ -29,7 +28,6 @@ impl Folder {
     ///
     /// # Errors
     /// A request failed, or the marker is missing.
-    #[doc(hidden)]
     pub async fn update_move_notice(&self, tier: &Tier) -> Result<(), ColdError> {
         self.check_marker().await?;
         let Some(moved) = tier.moved().filter(|moved| moved.address != tier.address) else {

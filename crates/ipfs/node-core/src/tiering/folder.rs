@@ -198,7 +198,6 @@ impl Folder {
     ///
     /// # Errors
     /// A request failed.
-    #[doc(hidden)]
     pub async fn call_other_epochs(&self, epoch: Epoch, node: NodeId) -> Result<(), ColdError> {
         self.put(&call_key(), call_of(epoch, node).into()).await
     }
@@ -207,7 +206,6 @@ impl Folder {
     ///
     /// # Errors
     /// The request failed.
-    #[doc(hidden)]
     pub async fn has_call_of(&self, epoch: Epoch, node: NodeId) -> Result<bool, ColdError> {
         self.has_call(call_of(epoch, node)).await
     }
@@ -220,7 +218,6 @@ impl Folder {
     ///
     /// # Errors
     /// A request failed.
-    #[doc(hidden)]
     pub async fn end_call(&self) -> Result<(), ColdError> {
         self.delete_signal(&call_key()).await
     }

@@ -39,7 +39,6 @@ pub struct Gauge {
 impl Gauge {
     /// How long writes wait for the first check of the bucket. A cluster that starts during a bucket outage must still
     /// accept them.
-    #[doc(hidden)]
     pub const FIRST_CHECK_TIMEOUT: Duration = Duration::from_secs(3);
 
     /// Notes that a client reads a block, while `applied` is the last applied entry. The block's copy then stays longer.
@@ -79,7 +78,6 @@ impl Gauge {
 
     /// As [`lacking_bytes`](Self::lacking_bytes), but `None` from a snapshot until the next count. Only a snapshot adds
     /// packed blocks to the catalog without their copies.
-    #[doc(hidden)]
     #[must_use]
     pub fn current_lacking_bytes(&self, rows: &Rows) -> Option<u64> {
         let is_current = self.counted_snapshots.load(Ordering::SeqCst) == rows.installed_snapshots();
@@ -139,7 +137,6 @@ impl Gauge {
 
     /// Waits until [`replaced_in`](Self::replaced_in) is reliable: the member has caught up with what the cluster
     /// recorded, and has then checked the bucket or found it unreachable. `None` afterwards.
-    #[doc(hidden)]
     #[must_use]
     pub fn first_result(&self) -> Option<impl Future<Output = ()>> {
         (!self.ownership.is_informed()).then(|| Box::pin(self.ownership.informed()))
@@ -149,7 +146,6 @@ impl Gauge {
     ///
     /// # Errors
     /// The catalog can't be read.
-    #[doc(hidden)]
     pub fn read_replacement(&self, rows: &Rows) -> Result<(), RowError> {
         self.ownership.read_record(rows)
     }

@@ -70,7 +70,6 @@ impl Folder {
     /// # Errors
     /// That cluster still runs, may have deleted objects of the original, or has saved a state and `accepts_loss` is false.
     /// Nothing was changed then.
-    #[doc(hidden)]
     pub async fn undo_takeover(&self, hearing: Hearing, accepts_loss: bool) -> Result<(), ColdError> {
         let refusal = |reason: &str| Err(ColdError::Local(format!("nothing was changed, because {reason}")));
         let holders = self.names(HOLDERS).await?;
@@ -113,7 +112,6 @@ impl Folder {
     }
 
     /// Whether a takeover began `epoch`. It has checked for running members, and removed their marker.
-    #[doc(hidden)]
     #[must_use]
     pub fn was_taken_over_in(&self, epoch: Epoch) -> bool {
         self.marker.strip_prefix(HOLDERS).and_then(|name| epoch_of(name.trim_start_matches('/'))) == Some(epoch)

@@ -29,7 +29,6 @@ impl<P: Payload> Exchange<P> {
     }
 
     /// Counts the store as full, without a failed write, until [a probe](Self::watch_room) of `length` bytes is stored.
-    #[doc(hidden)]
     pub fn assume_full(&mut self, length: u32) {
         self.ledger.assume_full(length);
     }
