@@ -21,7 +21,6 @@ pub async fn report_condition<SM: StateMachine, G: AppendGate>(requests: Request
 }
 
 /// As [`report_condition`]. While `declines_leadership` holds, this member's priority doesn't attract the leadership.
-#[doc(hidden)]
 pub async fn report_condition_with<SM: StateMachine, G: AppendGate>(
     requests: Requests<SM, G>,
     declines_leadership: impl Fn() -> bool,

@@ -1,6 +1,6 @@
 //! Coordination between Raft members outside consensus, such as forwarding, addresses and rollback detection.
 //!
-//! This is an internal crate. Use it through `blockraft-raft` or `blockraft-node`.
+//! This is an internal crate, with no stable API. Use it through `blockraft-raft` or `blockraft-node`.
 //!
 //! # The contract
 //!

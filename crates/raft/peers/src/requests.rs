@@ -233,7 +233,6 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
     /// A timeout for work that takes `base` between nearby members, and needs up to `round_trips` between them.
     ///
     /// Distance doesn't extend it beyond the request timeout.
-    #[doc(hidden)]
     #[must_use]
     pub fn adaptive_timeout(&self, base: Duration, round_trips: u32) -> Duration {
         let measured = Some(self.longest_round_trip()).filter(|time| !time.is_zero());

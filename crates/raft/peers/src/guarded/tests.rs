@@ -4,7 +4,7 @@ use core::ops::RangeInclusive;
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_transport::hooked::{Hooked, Hooks};
+use blockraft_transport::internal::{Hooked, Hooks};
 use blockraft_transport::network::endpoint::Endpoint;
 use blockraft_transport::{Bulk, Incoming, Network, Peer, Transport};
 use blockraft_types::{BootNonce, Incarnation, Membership, NodeId};
