@@ -1,5 +1,7 @@
 //! Parses user input: text files, environment variables, sizes, durations and dates.
 //!
+//! This crate is internal to blockraft and has no stable API.
+//!
 //! Errors never quote the input, because it may be a secret. The caller should add the name of the file, variable or
 //! option.
 
