@@ -1,4 +1,4 @@
-//! The wire format of messages between the members of a Raft group.
+//! The wire format of messages between the members of a Raft group. This module has no stable API.
 //!
 //! A [`frame`] consists of a versioned prelude, a postcard header and raw bodies. The crate defines the consensus
 //! messages ([`raft`]) and the other requests between nodes ([`node`]).
@@ -11,15 +11,10 @@
 
 mod budget;
 
-// Public only for `blockraft-protocol`, without a promise of stability.
-#[doc(hidden)]
 pub mod bounded;
-#[doc(hidden)]
 pub mod change;
-#[doc(hidden)]
-pub mod header;
-
 pub mod frame;
+pub mod header;
 pub mod kind;
 pub mod node;
 pub mod raft;

@@ -41,6 +41,7 @@ extern crate alloc;
 pub mod chain;
 pub mod digest;
 pub mod entry;
+#[doc(hidden)]
 pub mod frames;
 pub mod hard_state;
 pub mod id;

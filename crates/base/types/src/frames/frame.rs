@@ -407,7 +407,6 @@ pub(crate) fn seal(kind: Kind, header: HeaderWriter, bodies: Vec<Bytes>) -> Resu
 }
 
 /// Refuses to write more elements than a reader takes.
-#[doc(hidden)]
 pub fn at_most(what: &'static str, found: usize, max: usize) -> Result<(), EncodeError> {
     if max < found {
         return Err(EncodeError::TooMany { what, found: found as u64, max: max as u64 });

@@ -226,7 +226,6 @@ pub fn encode(message: &NodeMessage) -> Result<Bytes, EncodeError> {
 }
 
 /// As [`encode`], without copying the body.
-#[doc(hidden)]
 pub fn encode_frame(message: &NodeMessage) -> Result<frame::Frame, EncodeError> {
     let (header, body) = WireNodeMessage::split(message);
     frame::encode(Kind::Node, &header, Vec::from_iter(body))

@@ -50,7 +50,6 @@ pub fn encode(messages: &[RaftMessage]) -> Result<Bytes, EncodeError> {
 }
 
 /// As [`encode`], without copying the bodies.
-#[doc(hidden)]
 pub fn encode_frame(messages: &[RaftMessage]) -> Result<Frame, EncodeError> {
     let serialise = |source| EncodeError::Header { kind: Kind::Raft, source };
     frame::at_most("messages", messages.len(), MESSAGES_MAX)?;
