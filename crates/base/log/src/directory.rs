@@ -1,6 +1,6 @@
 //! What the log engines share: a directory's lock, version record and watermark, and the migration between engines.
 //!
-//! This crate has no stable API. Use `blockraft-log-file` or `blockraft-log-redb`, whose tests also cover it.
+//! This module has no stable API. Use `blockraft-log-file` or `blockraft-log-redb`, whose tests also cover it.
 //!
 //! # Dependencies
 //!
@@ -25,7 +25,6 @@ mod migration;
 mod volume;
 mod watermark;
 
-#[doc(hidden)]
 pub use crate::directory::{
     engine::Engine,
     format::{Refusal, open_format, raise_format},

@@ -63,6 +63,7 @@ pub mod admission;
 pub mod batch;
 pub mod cause;
 mod chance;
+#[doc(hidden)]
 pub mod directory;
 pub mod faulty;
 pub mod memory;
