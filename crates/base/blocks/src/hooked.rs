@@ -6,13 +6,16 @@ use crate::block::Block;
 use crate::multihash::Multihash;
 use crate::store::{BlockStore, DeleteOutcome, Lookup, Page, PutOutcome, ReadError, WriteError};
 
+/// A [`BlockStore`] that runs the [`Hooks`] of `H`.
 #[derive(Debug, Default)]
 pub struct Hooked<H>(pub H);
 
+/// What a test adds to the calls of a store.
 pub trait Hooks: core::fmt::Debug + Send + Sync + 'static {
     /// Awaited at the start of every call.
     fn inner(&self) -> impl Future<Output = &dyn BlockStore> + Send;
 
+    /// Runs before a read. An error fails the read.
     fn before_read(&self, _hashes: &[Multihash]) -> Result<(), ReadError> {
         Ok(())
     }

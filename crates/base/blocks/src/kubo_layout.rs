@@ -1,6 +1,6 @@
 //! Reads the layout of Kubo's `blocks` directory (flatfs), for `blockraft-flatfs` and for `blockraft import --from`.
 //!
-//! This crate is internal to blockraft. It finds the files of blocks and decodes their names. It locks and changes nothing,
+//! This module has no stable API. It finds the files of blocks and decodes their names. It locks and changes nothing,
 //! and its callers decide what to do about a misnamed or misplaced file.
 //!
 //! # Dependencies

@@ -55,8 +55,9 @@ pub mod error_kind;
 pub mod fault;
 pub mod hash;
 #[doc(hidden)]
-pub mod hooked;
+pub mod internal;
 pub mod known_answers;
+#[doc(hidden)]
 pub mod kubo_layout;
 pub mod limits;
 pub mod memory;
@@ -66,6 +67,7 @@ pub mod store;
 pub mod suite;
 pub mod vouched;
 
+mod hooked;
 mod sha256;
 
 pub use block::Block;
