@@ -15,12 +15,15 @@ use crate::send::SendError;
 use crate::status::PeerStatus;
 use crate::transport::{Incoming, Transport};
 
+/// A [`Transport`] that runs the [`Hooks`] of `H`.
 pub struct Hooked<H>(pub H);
 
 /// Calls go to the inner transport by default. Versions have the defaults of [`Transport`], as in a custom transport.
 pub trait Hooks: Send + Sync + 'static {
+    /// The wrapped transport.
     fn inner(&self) -> &dyn Transport;
 
+    /// Overrides [`Transport::send`].
     fn send(&self, to: NodeId, frame: Bytes) -> Result<(), SendError> {
         self.inner().send(to, frame)
     }
@@ -30,30 +33,37 @@ pub trait Hooks: Send + Sync + 'static {
         async { true }
     }
 
+    /// Overrides [`Transport::receive`].
     fn receive(&self) -> impl Future<Output = Option<Incoming>> + Send {
         self.inner().receive()
     }
 
+    /// Overrides [`Transport::set_peer`].
     fn set_peer(&self, node: NodeId, address: Option<PeerAddress>) {
         self.inner().set_peer(node, address);
     }
 
+    /// Overrides [`Transport::peers`].
     fn peers(&self) -> Vec<PeerStatus> {
         self.inner().peers()
     }
 
+    /// Overrides [`Transport::connect_error`].
     fn connect_error(&self, peer: NodeId) -> Option<ConnectFailure> {
         self.inner().connect_error(peer)
     }
 
+    /// Overrides [`Transport::probe`].
     fn probe(&self, address: &PeerAddress) -> impl Future<Output = Probe> + Send {
         async move { self.inner().probe(address).await }
     }
 
+    /// Overrides [`Transport::wire_version`].
     fn wire_version(&self, _peer: NodeId) -> u16 {
         1
     }
 
+    /// Overrides [`Transport::exchanges_versions`].
     fn exchanges_versions(&self) -> bool {
         false
     }

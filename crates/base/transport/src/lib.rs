@@ -57,9 +57,9 @@ pub mod bulk;
 pub mod bulk_inbox;
 pub mod connections;
 pub mod faulty;
-#[doc(hidden)]
-pub mod hooked;
 pub mod inbox;
+#[doc(hidden)]
+pub mod internal;
 pub mod limits;
 pub mod network;
 pub mod opener;
@@ -72,6 +72,7 @@ pub mod suite;
 pub mod transport;
 
 mod connect_failure;
+mod hooked;
 mod probe;
 
 pub use address::PeerAddress;
