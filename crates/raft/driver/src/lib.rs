@@ -167,6 +167,8 @@ pub mod gate;
 pub mod handle;
 pub mod high_water;
 pub mod high_water_format;
+#[doc(hidden)]
+pub mod internal;
 pub mod log_thread;
 pub mod outbox;
 pub mod proposal;
@@ -205,12 +207,8 @@ mod writes;
 pub use blockraft_core::ready::{ChangeAnswer, ChangeOutcome, InForce, Standing};
 pub use blockraft_core::{ChangeTicket, ProposalTicket, ReadTicket, Snapshot, SnapshotOffer, Transit};
 
-#[doc(hidden)]
-pub use apply_thread::{ApplyJob, ApplyQueue};
 pub use change::ChangeError;
 pub use condition::Condition;
-#[doc(hidden)]
-pub use condition::LagLimit;
 pub use config::{CompactionPolicy, DriverConfig, ReplicaOptions};
 pub use contradiction::{Contradiction, Finding};
 pub use driver::future::{ApplyMode, FutureOptions};
@@ -231,8 +229,6 @@ pub use restore::{ReconcileError, Reconciled, Remains, RestoreFailure, reconcile
 pub use state_machine::{ApplyError, BackgroundFlush, FlushError, InstallError, StateMachine};
 pub use status::{DriverStatus, RoleStatus};
 pub use stop::{StopReason, Stopped};
-#[doc(hidden)]
-pub use timed_log::{TimedLog, WriteTimer};
 
 #[cfg(test)]
 mod tests;
