@@ -263,7 +263,6 @@ pub trait Database {
 }
 
 /// Returns false if the log must keep its entries for now.
-#[doc(hidden)]
 pub type BackgroundSync = Box<dyn FnOnce() -> io::Result<bool> + Send>;
 
 /// A table of opaque records in a [`Database`]. The application's `snapshot` and `restore` can ignore it.

@@ -161,7 +161,6 @@ impl Call {
 pub const COMMAND_BYTES_MAX: usize = (4 << 20) - 64;
 
 /// The refusal of a command of at least `bytes`, which exceed [`COMMAND_BYTES_MAX`].
-#[doc(hidden)]
 #[must_use]
 pub fn command_too_large(bytes: usize) -> Error {
     ErrorKind::TooLarge

@@ -8,7 +8,7 @@ use core::sync::atomic::{AtomicBool, Ordering};
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_driver::LagLimit;
+use blockraft_driver::internal::LagLimit;
 
 #[derive(Debug)]
 pub(crate) struct LagRule {

@@ -89,6 +89,8 @@ mod flusher;
 mod formation;
 mod health;
 mod inbox;
+#[doc(hidden)]
+pub mod internal;
 mod lag;
 mod leadership;
 mod log_limit;
@@ -130,12 +132,8 @@ pub use blockraft_driver::{RaftConfig, RaftStats};
 pub use blockraft_transport::Network;
 pub use blockraft_types::{LogIndex, Membership, NodeId, Position, Role, Term};
 
-#[doc(hidden)]
-pub use app::BackgroundSync;
 pub use app::{App, Database, RequestTable};
-#[doc(hidden)]
-pub use applied_protocol::{applied_protocol, with_applied_protocol};
-pub use batch::{COMMAND_BYTES_MAX, command_too_large};
+pub use batch::COMMAND_BYTES_MAX;
 pub use builder::Builder;
 pub use comparison::{Agreement, Comparison};
 pub use error::{Error, ErrorKind};
@@ -151,13 +149,5 @@ pub use node::RaftNode;
 pub use observer::{Measurement, MemberStatus, RequestKind, RequestOutcome, StoreStatus};
 pub use requests::deduplicated::Deduplicated;
 pub use requests::request::{Request, RequestError};
-#[doc(hidden)]
-pub use schema::types::StoredType;
 pub use snapshot::{Snapshot, SnapshotReader};
-#[doc(hidden)]
-pub use storage::delays::Work;
-#[doc(hidden)]
-pub use storage::inspection::has_never_joined;
 pub use storage::memory::MemoryStorage;
-#[doc(hidden)]
-pub use tasks::Tasks;

@@ -9,10 +9,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
 
+use blockraft_driver::internal::ApplyQueue;
 use blockraft_driver::rollback_check::RolledBack;
 use blockraft_driver::{
-    ApplyMode, ApplyQueue, Driver, DriverConfig, DriverHandle, DriverParts, FutureOptions, LogThread, Standing,
-    StartError, StopReason,
+    ApplyMode, Driver, DriverConfig, DriverHandle, DriverParts, FutureOptions, LogThread, Standing, StartError,
+    StopReason,
 };
 use blockraft_peers::guarded::Guarded;
 use blockraft_peers::known_members::{Disowned, KnownMembers};

@@ -8,7 +8,8 @@ use core::time::Duration;
 use std::panic::catch_unwind;
 use std::sync::OnceLock;
 
-use blockraft_driver::{RaftStats, WriteTimer};
+use blockraft_driver::RaftStats;
+use blockraft_driver::internal::WriteTimer;
 use blockraft_types::{LogIndex, Role};
 use parking_lot::Mutex;
 use tokio::sync::Notify;

@@ -6,7 +6,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use blockraft_driver::high_water::HighWaterMarks;
-use blockraft_driver::{LogThread, TimedLog, reconcile};
+use blockraft_driver::internal::TimedLog;
+use blockraft_driver::{LogThread, reconcile};
 use blockraft_log::{LogState, LogStore};
 use blockraft_peers::known_members::membership_at_start;
 use blockraft_peers::witness_file::marks_of;

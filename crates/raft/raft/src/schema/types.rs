@@ -13,7 +13,6 @@ use crate::schema::shape::{Kind, Shape};
 use crate::schema::trace::shape_of;
 
 /// The description of a type whose values are stored.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct StoredType {

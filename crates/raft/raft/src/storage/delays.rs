@@ -5,7 +5,8 @@ use core::pin::Pin;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use blockraft_driver::{ApplyJob, ApplyRange};
+use blockraft_driver::ApplyRange;
+use blockraft_driver::internal::ApplyJob;
 use blockraft_types::{Entry, NodeId, Sequence};
 
 use crate::batch;

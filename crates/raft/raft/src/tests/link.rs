@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use blockraft_transport::hooked::{Hooked, Hooks};
+use blockraft_transport::internal::{Hooked, Hooks};
 use blockraft_transport::{Binding, Bulk, ConnectFailure, PeerAddress, Probe, SendError, Transport};
 use blockraft_types::NodeId;
 use blockraft_types::frames::node::{self, NodeMessage};

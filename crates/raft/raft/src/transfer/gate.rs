@@ -4,8 +4,9 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use blockraft_driver::internal::LagLimit;
 use blockraft_driver::{
-    Admission, AppendGate, GateChanges, LagLimit, LogEvent, ProposalTicket, Snapshot, SnapshotOffer, SnapshotSupport,
+    Admission, AppendGate, GateChanges, LogEvent, ProposalTicket, Snapshot, SnapshotOffer, SnapshotSupport,
 };
 use blockraft_types::{Entry, LogIndex, NodeId};
 use bytes::Bytes;
