@@ -33,11 +33,12 @@
 //! ```
 
 mod addresses;
+#[doc(hidden)]
+pub mod internal;
 #[cfg(any(doc, doctest))]
 pub mod manual;
 mod simulation;
-#[doc(hidden)]
-pub mod suite;
+mod suite;
 
 pub use rand;
 

@@ -52,12 +52,15 @@ macro_rules! cluster_suite {
         $(
             #[test]
             fn $check() {
-                $crate::suite::block_on(async { $crate::suite::$check(::std::sync::Arc::new($fixture)).await });
+                $crate::internal::suite::block_on(async {
+                    $crate::internal::suite::$check(::std::sync::Arc::new($fixture)).await
+                });
             }
         )*
     };
 }
 
+/// Runs a check on its own runtime, with a timeout.
 pub fn block_on(check: impl Future<Output = ()>) {
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a test can start a runtime");
@@ -65,6 +68,7 @@ pub fn block_on(check: impl Future<Output = ()>) {
         .block_on(async { tokio::time::timeout(3 * PATIENCE, check).await.expect("every call of the transport ends") });
 }
 
+/// Three members form a group and commit the largest command through a follower.
 pub async fn a_group_forms_and_carries_the_largest_command(fixture: Arc<dyn Fixture>) {
     // All members share one thread, which copies and hashes the command in an unoptimised build.
     let mut cluster = Cluster::form(fixture, 3, config(Duration::from_secs(1))).await;
@@ -74,10 +78,12 @@ pub async fn a_group_forms_and_carries_the_largest_command(fixture: Arc<dyn Fixt
     cluster.finish().await;
 }
 
+/// Failover works when the leader's links are cut in both directions.
 pub async fn a_leader_that_is_cut_off_is_replaced_and_catches_up(fixture: Arc<dyn Fixture>) {
     replace_leader(fixture, |leader, other| vec![(leader, other), (other, leader)]).await;
 }
 
+/// Failover works when the leader can send but not receive.
 pub async fn a_leader_that_hears_nobody_is_replaced_and_catches_up(fixture: Arc<dyn Fixture>) {
     replace_leader(fixture, |leader, other| vec![(other, leader)]).await;
 }
@@ -94,6 +100,7 @@ async fn replace_leader(fixture: Arc<dyn Fixture>, links: fn(NodeId, NodeId) -> 
     cluster.finish().await;
 }
 
+/// A member reconnects after a restart, and receives the commands that it missed.
 pub async fn a_restarted_member_catches_up(fixture: Arc<dyn Fixture>) {
     let mut cluster = Cluster::form(fixture, 3, config(ELECTION)).await;
     // A transport may treat the lower and the higher id of a pair differently.
@@ -105,6 +112,7 @@ pub async fn a_restarted_member_catches_up(fixture: Arc<dyn Fixture>) {
     cluster.finish().await;
 }
 
+/// A member that joins after log compaction receives a snapshot.
 pub async fn a_new_member_gets_a_snapshot(fixture: Arc<dyn Fixture>) {
     let mut cluster = Cluster::form(fixture, 1, config(ELECTION).with_max_log_entries(16)).await;
     let (old, new) = (NodeId(1), NodeId(2));

@@ -8,7 +8,7 @@ use std::hash::DefaultHasher;
 use std::sync::{Arc, Weak};
 
 use blockraft_raft::NodeId;
-use blockraft_transport::hooked::Hooks;
+use blockraft_transport::internal::Hooks;
 use blockraft_transport::{Bulk, Faulty, SendError, Transport};
 use bytes::Bytes;
 use parking_lot::Mutex;

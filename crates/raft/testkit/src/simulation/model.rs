@@ -6,7 +6,8 @@ use core::time::Duration;
 use std::io;
 use std::sync::Arc;
 
-use blockraft_raft::{App, COMMAND_BYTES_MAX, Database, LogIndex, Snapshot, SnapshotReader, with_applied_protocol};
+use blockraft_raft::internal::with_applied_protocol;
+use blockraft_raft::{App, COMMAND_BYTES_MAX, Database, LogIndex, Snapshot, SnapshotReader};
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
 

@@ -6,7 +6,7 @@ use core::task::Poll;
 use std::sync::{Arc, Weak};
 
 use blockraft_raft::{Deduplicated, Error, ErrorKind, MemoryStorage, NodeId, RaftNode};
-use blockraft_transport::hooked::Hooked;
+use blockraft_transport::internal::Hooked;
 use blockraft_transport::{Binding, TransportOpener};
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};

@@ -3,7 +3,7 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_raft::Tasks;
+use blockraft_raft::internal::Tasks;
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use tokio::time::{sleep_until, timeout};

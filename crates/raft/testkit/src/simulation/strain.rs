@@ -3,7 +3,8 @@
 use core::time::Duration;
 use std::sync::{Arc, Weak};
 
-use blockraft_raft::{Error, NodeId, Work};
+use blockraft_raft::internal::Work;
+use blockraft_raft::{Error, NodeId};
 use tokio::time::{Instant, sleep};
 
 use crate::addresses::placeholder;

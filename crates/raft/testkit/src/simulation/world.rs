@@ -5,7 +5,8 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use blockraft_raft::{Network, NodeId, RaftConfig, Tasks};
+use blockraft_raft::internal::Tasks;
+use blockraft_raft::{Network, NodeId, RaftConfig};
 use blockraft_transport::Faults;
 use parking_lot::{Mutex, MutexGuard};
 use rand::rngs::StdRng;

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use blockraft_raft::{App, MemoryStorage, NodeId, RaftConfig, RaftNode, Snapshot, SnapshotReader};
 use blockraft_transport::Binding;
-use blockraft_transport::hooked::Hooked;
+use blockraft_transport::internal::Hooked;
 use blockraft_transport::suite::Fixture;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use blockraft_transport::hooked::{Hooked, Hooks};
+use blockraft_transport::internal::{Hooked, Hooks};
 use blockraft_transport::suite::{Fixture, Started};
 use blockraft_transport::{AdmitAll, Faults, Faulty, Network, Peer, SendError, Transport};
 use blockraft_transport_quic::{Authority, QuicConfig, QuicLimits, QuicTransport, ResetKey, Subject};

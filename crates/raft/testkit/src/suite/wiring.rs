@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use blockraft_raft::NodeId;
-use blockraft_transport::hooked::Hooks;
+use blockraft_transport::internal::Hooks;
 use blockraft_transport::suite::Started;
 use blockraft_transport::{Bulk, PeerAddress, SendError, Transport};
 use bytes::Bytes;
