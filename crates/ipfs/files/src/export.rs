@@ -82,7 +82,7 @@ pub async fn export_large<A: BlockAccess + Clone>(
     write_graph(access, roots, file, LinksLimits::NONE, Some(record), watch).await
 }
 
-/// The file of [`export_large`] for a client that may be slow, as in [`download`](crate::download()).
+/// The file of [`export_large`] for a client that may be slow, as in [`download`](crate::download::download()).
 #[doc(hidden)]
 pub fn export_pieces<A: BlockAccess + Clone + 'static>(
     access: A,

@@ -5,7 +5,7 @@ use std::error::Error;
 use blockraft_blocks::error_kind::ErrorKind::{
     self, Access, Conflict, Failed, Forbidden, Invalid, MissingBlock, NotFound, StorageFull,
 };
-use blockraft_blocks::error_kind::causes;
+use blockraft_blocks::internal::causes;
 use blockraft_blocks::{ReadError, WriteError, error_kinds};
 
 use crate::access::{AccessError, DamagedBlock};

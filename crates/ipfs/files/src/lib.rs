@@ -64,6 +64,8 @@ mod hashing;
 mod held_roots;
 pub mod import;
 pub mod inline_root;
+#[doc(hidden)]
+pub mod internal;
 mod keeping;
 mod kinds;
 mod link_stack;
@@ -83,33 +85,15 @@ pub use access::{AccessError, BlockAccess, HashOnly, StoreAccess};
 pub use add::{AddError, AddedFile, add, add_file, add_file_with};
 pub use blockraft_blocks::error_kind::ErrorKind;
 pub use cat::{CatError, cat};
-#[doc(hidden)]
-pub use cid_map::CidMap;
-#[doc(hidden)]
-pub use decoding::{decode_aside, decoding_cost};
-#[doc(hidden)]
-pub use download::{download, download_block, download_opened};
-#[doc(hidden)]
-pub use export::export_pieces;
 pub use export::{BlockRecord, ExportError, Exported, export, export_large};
 pub use fetch::{AbsentBlock, FetchError};
 pub use import::{ImportError, Imported, import};
 pub use inline_root::inlines_links;
 pub use keeping::{Keeper, Keeping, keep};
-#[doc(hidden)]
-pub use kinds::known_kind;
-#[doc(hidden)]
-pub use link_stack::LinkStack;
 pub use list::{ListError, list};
-#[doc(hidden)]
-pub use memory_budget::{MemoryBudget, Parked, Reservation};
 pub use missing::{Completeness, MissingError, MissingLimits, missing};
-#[doc(hidden)]
-pub use offload::set_works_in_place;
 pub use resolve::{Content, OpenError, ResolvePathError, open, open_with_metadata, resolve};
 pub use tree::{AddedEntry, AddedTree, EntryKind, TreeBuilder, TreeError, TreeOptions};
-#[doc(hidden)]
-pub use walk::visits_large;
 pub use walk::{VisitError, visits};
 pub use writing::{BlockSink, Progress, Written, write};
 

@@ -212,9 +212,8 @@ impl Walk {
     }
 
     /// Makes a block's CIDv0 and CIDv1 count as different blocks.
-    #[doc(hidden)]
     #[must_use]
-    pub fn by_cid(self) -> Self {
+    pub(crate) fn by_cid(self) -> Self {
         Self { is_by_cid: true, ..self }
     }
 
@@ -225,8 +224,7 @@ impl Walk {
     }
 
     /// As [`wanted`](Self::wanted), but at most `blocks`. The next block in order is wanted in any case.
-    #[doc(hidden)]
-    pub fn wanted_up_to(&mut self, blocks: usize) -> Vec<Multihash> {
+    pub(crate) fn wanted_up_to(&mut self, blocks: usize) -> Vec<Multihash> {
         let mut wanted = Vec::new();
         let mut is_next = true;
         for Pending { cid, .. } in self.pending.iter().rev().take(LOOK_AHEAD * self.options.parallel) {
@@ -276,8 +274,7 @@ impl Walk {
     }
 
     /// Drops the supplied blocks, and forgets the requests. All of them are wanted again.
-    #[doc(hidden)]
-    pub fn drop_blocks(&mut self) {
+    pub(crate) fn drop_blocks(&mut self) {
         self.asked.clear();
         (self.in_flight, self.held_bytes) = (0, 0);
     }
@@ -288,30 +285,26 @@ impl Walk {
     }
 
     /// The number of links that wait for their turn.
-    #[doc(hidden)]
     #[must_use]
-    pub const fn pending_links(&self) -> usize {
+    pub(crate) const fn pending_links(&self) -> usize {
         self.pending.len()
     }
 
     /// Removes all pending links but the next `keep`, and returns them with their depths, the last in order first.
-    #[doc(hidden)]
-    pub fn take_last(&mut self, keep: usize) -> impl Iterator<Item = (Cid, u32)> + use<> {
+    pub(crate) fn take_last(&mut self, keep: usize) -> impl Iterator<Item = (Cid, u32)> + use<> {
         let kept = self.pending.drain(self.pending.len().saturating_sub(keep)..).collect();
         let taken: Vec<Pending> = std::mem::replace(&mut self.pending, kept);
         taken.into_iter().map(|Pending { cid, depth }| (cid, depth))
     }
 
     /// Adds links with their depths behind all pending links, in order.
-    #[doc(hidden)]
-    pub fn append(&mut self, links: Vec<(Cid, u32)>) {
+    pub(crate) fn append(&mut self, links: Vec<(Cid, u32)>) {
         self.pending.splice(..0, links.into_iter().rev().map(|(cid, depth)| Pending { cid, depth }));
     }
 
     /// The block of the next stop, if it has been supplied.
-    #[doc(hidden)]
     #[must_use]
-    pub fn next_block(&self) -> Option<(&Cid, &Block)> {
+    pub(crate) fn next_block(&self) -> Option<(&Cid, &Block)> {
         let mut cids = self.pending.iter().rev().map(|pending| &pending.cid);
         let cid = cids.find(|cid| cid.multihash().is_some() && !self.is_seen(cid))?;
         match self.asked.get(cid.multihash()?)? {
@@ -321,9 +314,8 @@ impl Walk {
     }
 
     /// The approximate memory of the supplied blocks and the remembered links.
-    #[doc(hidden)]
     #[must_use]
-    pub fn memory_bytes(&self) -> usize {
+    pub(crate) fn memory_bytes(&self) -> usize {
         self.held_bytes + (self.seen.len() + self.pending.len()) * size_of::<Pending>()
     }
 

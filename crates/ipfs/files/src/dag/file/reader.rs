@@ -141,16 +141,14 @@ impl FileReader {
     }
 
     /// The memory for links, and for blocks that wait for their turn.
-    #[doc(hidden)]
     #[must_use]
-    pub const fn held_bytes(&self) -> usize {
+    pub(crate) const fn held_bytes(&self) -> usize {
         self.given_bytes + self.stack.len() * size_of::<Part>()
     }
 
     /// The file bytes below a block of the last request, as its parent declares them. `None` for the root.
-    #[doc(hidden)]
     #[must_use]
-    pub fn declared_size(&self, cid: &Cid) -> Option<u64> {
+    pub(crate) fn declared_size(&self, cid: &Cid) -> Option<u64> {
         self.stack.iter().rev().take(self.blocks_ahead).find(|part| part.node.cid() == cid)?.size
     }
 

@@ -5,9 +5,9 @@ use bytes::Bytes;
 use proptest::prelude::*;
 
 use crate::dag::dag_pb::PbLink;
+use crate::dag::directory::index::{DirectoryIndex, DirectoryNode, LinkTarget};
 use crate::dag::directory::{
-    BuildDirectoryError, BuiltNode, DirectoryBuilder, DirectoryIndex, DirectoryNode, LinkTarget, Listing, Lookup,
-    ReadDirectoryError, symlink,
+    BuildDirectoryError, BuiltNode, DirectoryBuilder, Listing, Lookup, ReadDirectoryError, symlink,
 };
 use crate::dag::entry::{Entry, is_safe_name};
 use crate::dag::hamt;
