@@ -15,10 +15,11 @@
 
 use std::sync::Arc;
 
+use blockraft_driver::internal::ApplyQueue;
 use blockraft_driver::log_thread::StartLogError;
 use blockraft_driver::{
-    AppendGate, ApplyMode, ApplyQueue, Driver, DriverConfig, DriverHandle, DriverParts, FutureOptions, LogThread,
-    StartError, StateMachine,
+    AppendGate, ApplyMode, Driver, DriverConfig, DriverHandle, DriverParts, FutureOptions, LogThread, StartError,
+    StateMachine,
 };
 use blockraft_log::LogStore;
 use blockraft_node_core::member::inline_pending::InlinePending;

@@ -6,8 +6,8 @@ use blockraft_blocks::error_kind::ErrorKind::{
     self, Conflict, Expired, Failed, Forbidden, Invalid, MissingBlock, NotFound, QuotaExceeded, Stopped, TimedOut,
     Unavailable, Unknown, Unsupported,
 };
-use blockraft_blocks::error_kind::first_kind;
 use blockraft_blocks::error_kinds;
+use blockraft_blocks::internal::first_kind;
 use blockraft_node_core::member::write_error::{Obstacle, WriteError};
 
 use crate::charge_error::ChargeError;
@@ -33,7 +33,7 @@ pub fn error_kind(error: &(dyn Error + 'static)) -> ErrorKind {
         listed_kind(cause)
             .or_else(|| cause.downcast_ref().map(WriteError::kind))
             .or_else(|| cause.downcast_ref().map(members_kind))
-            .or_else(|| blockraft_files::known_kind(cause))
+            .or_else(|| blockraft_files::internal::known_kind(cause))
     })
 }
 

@@ -104,20 +104,15 @@
 
 pub mod answer;
 pub mod forced_recovery;
+#[doc(hidden)]
+pub mod internal;
 pub mod members;
 pub mod node;
 pub mod parts;
-#[doc(hidden)]
-pub mod request_record;
-#[doc(hidden)]
-pub mod settings_gate;
 pub mod start;
 pub mod status;
 pub mod swarm;
 pub mod token;
-
-#[doc(hidden)]
-pub mod simulation;
 
 mod account;
 mod audit;
@@ -139,9 +134,12 @@ mod plane;
 mod presence;
 mod read;
 mod report;
+mod request_record;
 mod runtime;
 mod scrub;
+mod settings_gate;
 mod settings_state;
+mod simulation;
 mod task_handle;
 mod tasks;
 mod time;
@@ -158,8 +156,6 @@ pub use blockraft_blocks::error_kind::ErrorKind;
 pub use blockraft_catalog::{ClusterVersion, DeleteOutcome, Outcome, PutOutcome, Row};
 pub use blockraft_catalog::{Owner, OwnerRecord, OwnerUpdate};
 pub use blockraft_driver::{InForce, RaftConfig, RaftConfigError, RaftStats, Standing, StopReason};
-#[doc(hidden)]
-pub use blockraft_files::{MemoryBudget, Parked, Reservation};
 pub use blockraft_node_core::member::config::{Identity, NodeConfig, NodeLimits, Origin};
 pub use blockraft_node_core::member::consistency::Consistency;
 pub use blockraft_node_core::member::start_error::StartError;
@@ -193,8 +189,6 @@ pub use members::{MembersError, MembersObstacle, MembersOutcome, NewMember};
 pub use node::Node;
 pub use owners::OwnerError;
 pub use parts::Parts;
-#[doc(hidden)]
-pub use peers::cluster_health::ClusterHealth;
 pub use pins::gradual_pins::{OpenedPin, PinProgress, ReleaseProgress};
 pub use pins::graph::{LinkError, PinError};
 pub use pins::listing::Covering;
@@ -215,8 +209,6 @@ pub use scrub::state::{ScrubPolicy, ScrubStatus};
 pub use start::{start, start_with_loop_task};
 pub use status::Status;
 pub use tasks::TaskWatch;
-#[doc(hidden)]
-pub use upload::{Upload, UploadKind};
 pub use write::session::Session;
 pub use write::verifier::Verifier;
 

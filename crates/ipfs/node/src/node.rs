@@ -10,7 +10,7 @@ use blockraft_catalog::{AnyCommand, CatalogReader, Command, Table};
 use blockraft_driver::high_water::HighWaterMarks;
 use blockraft_driver::status::RoleStatus;
 use blockraft_driver::{RaftStats, StopReason};
-use blockraft_files::MemoryBudget;
+use blockraft_files::internal::MemoryBudget;
 use blockraft_node_core::member::config::Identity;
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::inline_pending::InlinePending;

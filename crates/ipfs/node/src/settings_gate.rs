@@ -6,7 +6,6 @@ use core::time::Duration;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::{HashCode, Multihash};
-#[doc(hidden)]
 pub use blockraft_catalog::settings_records::Head;
 use blockraft_catalog::{AsOf, CatalogReader, Label, Reference};
 use blockraft_node_core::member::consistency::Consistency;

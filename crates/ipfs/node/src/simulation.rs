@@ -371,7 +371,7 @@ struct Running(core::marker::PhantomData<*const ()>);
 impl Running {
     fn begin(root: Process) -> Self {
         CURRENT.set(Some(root));
-        blockraft_files::set_works_in_place(true);
+        blockraft_files::internal::set_works_in_place(true);
         Self(core::marker::PhantomData)
     }
 }
@@ -381,7 +381,7 @@ impl Drop for Running {
         while let Some(process) = TASKS.with_borrow(|tasks| tasks.values().next().map(|(owner, _)| owner.clone())) {
             process.crash();
         }
-        blockraft_files::set_works_in_place(false);
+        blockraft_files::internal::set_works_in_place(false);
         CURRENT.take();
     }
 }

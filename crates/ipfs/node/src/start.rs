@@ -7,7 +7,8 @@ use std::sync::atomic::AtomicU64;
 use blockraft_blocks::{BlockStore, VouchedBlock};
 use blockraft_catalog::{CatalogReader, SessionLimits, SnapshotImporter, Table};
 use blockraft_driver::high_water::HighWaterMarks;
-use blockraft_driver::{DriverConfig, DriverParts, TimedLog};
+use blockraft_driver::internal::TimedLog;
+use blockraft_driver::{DriverConfig, DriverParts};
 use blockraft_log::LogStore;
 use blockraft_node_core::member::applied_feed::AppliedFeed;
 use blockraft_node_core::member::assembly::{Assembly, Ground};
@@ -34,9 +35,7 @@ use crate::cold::bucket::Bucket;
 use crate::cold::fence::{Fence, starts_with_bucket};
 use crate::cold::host::ColdHost;
 use crate::cold::stop_notice::record_return;
-#[doc(hidden)]
-pub use crate::consensus_loop::ConsensusLoop;
-use crate::consensus_loop::start_log;
+use crate::consensus_loop::{ConsensusLoop, start_log};
 use crate::driver::NodeDriver;
 use crate::dump::open::OpenDumps;
 use crate::gc::collection::Collector;
@@ -399,7 +398,7 @@ impl Wiring {
             readings: Arc::default(),
             collection,
             link_reads: Semaphore::new(LINK_READS_MAX),
-            memory_budget: blockraft_files::MemoryBudget::new(usize::MAX),
+            memory_budget: blockraft_files::internal::MemoryBudget::new(usize::MAX),
             folders_inbox: crate::folders::inbox::Inbox::default(),
             folders_turn: Arc::default(),
             charging: Default::default(),

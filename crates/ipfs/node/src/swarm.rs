@@ -25,14 +25,8 @@ mod silence;
 mod status;
 mod watch;
 
-#[doc(hidden)]
-pub use blockraft_protocol::client::swarm::PrivateKey;
-#[doc(hidden)]
-pub use blockraft_protocol::client::{KeyReport, LackingKey};
 pub use config::{SHARED_PREFIX, Sharing, SwarmConfig};
 pub use fetch_orders::{FetchError, FetchRequest, FetchState};
-#[doc(hidden)]
-pub use key_mail::{KeyCaller, KeyProblems, KeyRequest, KeyResponse};
 pub use opener::SwarmOpener;
 pub use seam::{BlockSource, Fetched, Publishing, Resolved, Swarm, SwarmError, SwarmErrorKind};
 pub use status::{FetchCounts, SwarmKey, SwarmPeer, SwarmStatus};

@@ -3,7 +3,7 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_blocks::hooked::{Hooked, Hooks};
+use blockraft_blocks::internal::{Hooked, Hooks};
 use blockraft_blocks::store::ReadError;
 use blockraft_blocks::{Block, BlockStore, HashCode, Lookup, MemoryStore, Multihash};
 use blockraft_catalog::MemoryTable;

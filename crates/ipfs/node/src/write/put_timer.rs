@@ -6,7 +6,7 @@ use core::sync::atomic::{AtomicU64, Ordering};
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_driver::WriteTimer;
+use blockraft_driver::internal::WriteTimer;
 use blockraft_protocol::client::{Histogram, PutTimes, StageTimes};
 use tokio::time::{Instant, sleep};
 use tracing::{debug, info};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use blockraft_blocks::hooked::{Hooked, Hooks};
+use blockraft_blocks::internal::{Hooked, Hooks};
 use blockraft_blocks::store::{LIST_LIMIT_MAX, ReadError};
 use blockraft_blocks::{Block, BlockStore, HashCode, MemoryStore, Multihash};
 use blockraft_driver::config::CompactionPolicy;

@@ -7,7 +7,7 @@ use blockraft_catalog::{AnyCommand, ClusterVersion, MemoryTable, Owner, OwnerUpd
 use blockraft_log::{LogReader, LogStore, MemoryDisk};
 use blockraft_node_core::member::config::{Identity, NodeConfig};
 use blockraft_node_core::member::write_error::{Obstacle, WriteError};
-use blockraft_transport::hooked::{Hooked, Hooks};
+use blockraft_transport::internal::{Hooked, Hooks};
 use blockraft_transport::network::endpoint::Endpoint;
 use blockraft_transport::{Network, Peer, Transport};
 use blockraft_types::{BootNonce, ClusterId, EntryKind, GroupId, Incarnation, LogIndex, Membership, NodeId};
