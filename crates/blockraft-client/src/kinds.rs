@@ -6,8 +6,8 @@ use blockraft_blocks::error_kind::ErrorKind::{
     self, Conflict, Expired, Failed, Forbidden, Invalid, MissingBlock, NotFound, StorageFull, TimedOut, Unknown,
     Unreachable, Unsupported,
 };
-use blockraft_blocks::error_kind::first_kind;
 use blockraft_blocks::error_kinds;
+use blockraft_blocks::internal::first_kind;
 use blockraft_protocol::client::swarm::SwarmFault;
 use blockraft_protocol::client::{GiveUpReason, Refusal, RetryLaterReason};
 
@@ -32,7 +32,7 @@ use crate::unavailable::{Trouble, Unavailable};
 /// The result is [`Failed`] if neither the error nor any of its causes comes from a client or from `blockraft-files`.
 #[must_use]
 pub fn error_kind(error: &(dyn Error + 'static)) -> ErrorKind {
-    first_kind(error, |cause| listed_kind(cause).or_else(|| blockraft_files::known_kind(cause)))
+    first_kind(error, |cause| listed_kind(cause).or_else(|| blockraft_files::internal::known_kind(cause)))
 }
 
 fn unavailable_kind(error: &Unavailable) -> ErrorKind {

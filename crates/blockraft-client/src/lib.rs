@@ -100,6 +100,8 @@ mod gathering;
 pub mod get;
 pub mod import;
 mod inspection;
+#[doc(hidden)]
+pub mod internal;
 mod key_list;
 mod key_set;
 mod kinds;
@@ -122,8 +124,7 @@ mod question;
 mod read_ahead;
 mod read_failure;
 pub mod references;
-#[doc(hidden)]
-pub mod reports;
+mod reports;
 mod roster;
 mod scoped_import;
 mod session;
@@ -154,8 +155,6 @@ pub use blockraft_protocol::client::{LeaderTransfer, TransferRefusal};
 pub use blockraft_protocol::client::{ListedOwner, OwnRemoval, OwnerUpdate};
 pub use blockraft_protocol::client::{NodeHealth, ScrubCursor, ScrubPage, StoreHealth};
 pub use blockraft_protocol::client::{PinRow, PinRows, PinSearch};
-#[doc(hidden)]
-pub use blockraft_protocol::health::Observations;
 #[doc(inline)]
 pub use blockraft_protocol::health::StopVerdict;
 pub use bucket::BucketError;

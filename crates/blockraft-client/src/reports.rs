@@ -1,6 +1,4 @@
-//! Collects the members' reports for the rules of `blockraft-health`.
-//!
-//! The module is public only for the program, and may change in any release.
+//! Collects the members' reports for the rules of [`blockraft_protocol::health`].
 
 use std::time::{Duration, UNIX_EPOCH};
 

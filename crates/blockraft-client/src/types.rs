@@ -9,15 +9,11 @@ pub use blockraft_blocks::hash::UnsupportedHash;
 pub use blockraft_blocks::multihash::ParseMultihashError;
 pub use blockraft_blocks::{Block, Cid, CidTarget, Codec, HashCode, Multihash};
 pub use blockraft_files::{AccessError, BlockAccess, Keeper};
-#[doc(hidden)]
-pub use blockraft_protocol::client::SettingStatus;
 pub use blockraft_protocol::client::graph::{Note, Vertex};
 pub use blockraft_protocol::client::{
     Connection, DumpAnswer, DumpOperation, GiveUpReason, GroupStatus, LeaderHint, MemberKind, MemberStatus, Refusal,
     Reserve, RetryElsewhereReason, RetryLaterReason,
 };
-#[doc(hidden)]
-pub use blockraft_protocol::health::{Names, Verdict};
 pub use blockraft_transport::PeerAddress;
 pub use blockraft_transport::address::ParseAddressError;
 pub use blockraft_transport_quic::pki::authority::Validity;

@@ -25,7 +25,8 @@ fn names<'a>(code: &'a str, start: &str, end: &str) -> BTreeSet<&'a str> {
 
 /// The types of other blockraft crates in the public functions, fields and enums of `source` that aren't re-exported.
 fn not_exported(source: &str) -> Vec<&str> {
-    let exported = [ROOT, include_str!("../types.rs")].map(|code| names(code, "pub use ", ";"));
+    let exported =
+        [ROOT, include_str!("../types.rs"), include_str!("../internal.rs")].map(|code| names(code, "pub use ", ";"));
     let imported = names(source, "\nuse blockraft_", ";");
     let public =
         [("pub fn ", "{"), ("pub async fn ", "{"), ("pub const fn ", "{"), ("  pub ", "\n"), ("pub enum ", "\n}")];

@@ -1,0 +1,9 @@
+//! For blockraft's server and command line. Any release may change these items.
+
+pub use blockraft_protocol::client::SettingStatus;
+pub use blockraft_protocol::health::{Names, Observations, Verdict};
+
+/// Collects the members' health reports.
+pub mod reports {
+    pub use crate::reports::*;
+}
