@@ -9,7 +9,7 @@ use blockraft_blocks::BlockStore;
 use blockraft_catalog::{Catalog, Table};
 use blockraft_driver::RaftConfig;
 use blockraft_log::LogStore;
-use blockraft_node::start::{ConsensusLoop, start_with_fence};
+use blockraft_node::internal::{ConsensusLoop, start_with_fence};
 use blockraft_node::{BucketOpener, ColdPolicy, Identity, Node, NodeConfig, Origin, Parts, StartError, WIRE_VERSIONS};
 use blockraft_peers::guarded::Guarded;
 use blockraft_peers::known_members::{KnownMembers, membership_at_start};

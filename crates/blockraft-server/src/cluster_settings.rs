@@ -3,7 +3,7 @@
 //! A value has the form of the setting's variable, and takes the place of each member's own. The denylist is given as
 //! its text, and holds in addition to a member's own list. So does each named list, whose key is `http_denylist.NAME`.
 
-mod denylists;
+pub(crate) mod denylists;
 mod differences;
 pub(crate) mod follower;
 mod in_force;
@@ -18,8 +18,6 @@ mod values;
 
 pub use crate::settings::shared::{DENYLIST, KEYS, is_denylist};
 pub use denylists::named_denylists;
-#[doc(hidden)]
-pub use denylists::{appended_rules, denylist_blocks};
 pub use differences::differences;
 pub use operations::{
     add_sites, deny, deny_in, get, is_pin_expiry_paused, list, list_sites, remove_site, replace_sites, set, unset,

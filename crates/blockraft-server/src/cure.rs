@@ -15,7 +15,6 @@ use crate::error::CatalogDamage;
 use crate::file_access::is_directory;
 
 /// The cure for the damage that stopped a server; `None` for other errors.
-#[doc(hidden)]
 #[must_use]
 pub fn cure_for(error: &anyhow::Error) -> Option<&'static str> {
     if error.is::<CatalogDamage>() { Some(CATALOG) } else { error.chain().find_map(of_cause) }

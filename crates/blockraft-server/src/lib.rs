@@ -57,25 +57,23 @@ pub mod address;
 pub mod backup;
 pub mod birth;
 pub mod certificates;
-#[doc(hidden)]
-pub mod client_records;
 pub mod cluster_settings;
 pub mod data_dir;
 pub mod http_tokens;
 pub mod init;
+#[doc(hidden)]
+pub mod internal;
 pub mod lost_keys;
-pub mod native;
 pub mod recover;
 pub mod renewal_token;
 pub mod settings;
 pub mod token;
-#[doc(hidden)]
-pub mod typed;
 pub mod whereabouts;
 
 mod assembly;
 mod bucket;
 mod builder;
+mod client_records;
 mod cure;
 mod denylist_file;
 mod durable_file;
@@ -87,6 +85,7 @@ mod formation;
 mod history;
 mod http_server;
 mod location;
+mod native;
 mod open_files;
 mod own_references;
 mod parts;
@@ -101,6 +100,7 @@ mod stored_fence;
 mod supervisor;
 mod swarm;
 mod tasks;
+mod typed;
 
 pub use blockraft_blocks as blocks;
 pub use blockraft_client as client;
@@ -114,20 +114,12 @@ pub use blockraft_table::table;
 pub use blockraft_transport as transport;
 pub use blockraft_types as types;
 pub use builder::ServerBuilder;
-#[doc(hidden)]
-pub use cure::cure_for;
 pub use error::{ErrorKind, Removed, ServerError};
 pub use folders::AddError;
 pub use formation::admission::{AdmitError, Admitted, admit};
-#[doc(hidden)]
-pub use formation::name_records::recorded_names;
-#[doc(hidden)]
-pub use formation::names::MemberNames;
 pub use formation::plan::{ClusterPlan, PlanError};
 pub use formation::secret::{ClusterSecret, SecretError};
 pub use parts::custom::{PartError, StoreContext, TransportContext};
-#[doc(hidden)]
-pub use rebuild::replacement::request_rebuild;
 pub use server::Server;
 
 #[cfg(any(doc, doctest))]

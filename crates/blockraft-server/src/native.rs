@@ -34,8 +34,8 @@ mod pinning;
 mod read_failures;
 mod reads;
 mod references;
-pub mod served;
-pub mod service;
+mod served;
+mod service;
 mod status;
 mod swarm;
 

@@ -19,8 +19,6 @@ pub(crate) use beside::Beside;
 pub(crate) use node::INLINE_BYTES_MAX;
 pub use node::{Settings, SettingsError};
 pub use report::{Report, Setting, Source};
-#[doc(hidden)]
-pub use sources::unknown_variables;
 
 #[cfg(test)]
 mod tests;

@@ -13,7 +13,7 @@ use blockraft_client::SELF_KEY;
 use blockraft_log::Anchor;
 use blockraft_transport_quic::pki::files::write_secret;
 
-use crate::backup::repository::SwarmKey;
+use crate::backup::repository::source::SwarmKey;
 use crate::data_dir::SWARM_FOLDER;
 use crate::expiry_pause::reference_entry;
 
@@ -103,7 +103,7 @@ mod tests {
     use blockraft_types::NodeId;
 
     use super::{by_file_name, raised};
-    use crate::backup::repository::SwarmKey;
+    use crate::backup::repository::source::SwarmKey;
 
     #[test]
     fn every_key_gets_one_file_and_the_first_member_keeps_its_peer_id() {

@@ -76,7 +76,7 @@ mod prune;
 mod recheck;
 mod restore;
 mod retention;
-mod source;
+pub(crate) mod source;
 mod swarm_keys;
 mod verify;
 
@@ -87,14 +87,13 @@ pub use error::{BackupError, Cause};
 pub use formation::FORMATION_REFERENCE;
 pub use histories::Histories;
 pub use intact::{Intact, Search};
-#[doc(hidden)]
-pub use lineage::ANCESTOR_REFERENCES;
+pub(crate) use lineage::ANCESTOR_REFERENCES;
 pub use opened::{Listing, Repository};
 pub use patience::Patience;
 pub use prune::Pruned;
 pub use restore::{Lack, OnLack};
 pub use retention::Retention;
-pub use source::{Source, SourcePage, SwarmKey};
+pub use source::{Source, SourcePage};
 pub use verify::{Depth, Verified};
 
 #[cfg(test)]

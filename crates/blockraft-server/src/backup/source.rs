@@ -13,7 +13,8 @@ use bytes::Bytes;
 use tokio::task::spawn_blocking;
 
 use crate::backup::left_out_keys;
-use crate::backup::repository::{Backup, Cause, FORMATION_REFERENCE, Source, SourcePage, SwarmKey};
+use crate::backup::repository::source::SwarmKey;
+use crate::backup::repository::{Backup, Cause, FORMATION_REFERENCE, Source, SourcePage};
 
 /// A cluster as the [`Source`] of backups.
 #[derive(Debug)]

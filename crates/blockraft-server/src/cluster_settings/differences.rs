@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use blockraft_catalog::Target;
 use blockraft_catalog::settings_records::Head;
-use blockraft_client::reports::Asked;
+use blockraft_client::internal::reports::Asked;
 use blockraft_client::{Client, Consistency, GraphError, ListedReference};
-use blockraft_node::settings_gate::SETTINGS;
+use blockraft_node::internal::SETTINGS;
 use blockraft_types::NodeId;
 use serde::de::DeserializeOwned;
 

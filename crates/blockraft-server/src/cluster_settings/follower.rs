@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use blockraft_catalog::settings_records::{Head, SHORT_VALUE_BYTES_MAX, Stored, VALUE_BYTES_MAX};
 use blockraft_http::{ActiveDenylist, Hosts};
-use blockraft_node::settings_gate::{SETTINGS, SettingsWatch};
+use blockraft_node::internal::{SETTINGS, SettingsWatch};
 use blockraft_node::{ColdPolicy, Consistency, Node, ReadError};
 use blockraft_protocol::client::SettingStatus;
 use blockraft_types::LogIndex;

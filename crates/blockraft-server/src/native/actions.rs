@@ -6,7 +6,7 @@
 use blockraft_blocks::{Cid, Multihash};
 use blockraft_catalog::settings_records::DENYLIST_PIN;
 use blockraft_catalog::{Reserved, Target};
-use blockraft_node::settings_gate::{Head, SETTINGS};
+use blockraft_node::internal::{Head, SETTINGS};
 use blockraft_protocol::client::graph::CollectPurpose;
 use blockraft_protocol::client::swarm::SwarmOperation;
 use blockraft_protocol::client::{

@@ -8,7 +8,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
-use blockraft_node::{MemoryBudget, Parked, Reservation};
+use blockraft_node::internal::{MemoryBudget, Parked, Reservation};
 use blockraft_transport_quic::ClientName;
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};

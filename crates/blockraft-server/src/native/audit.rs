@@ -1,7 +1,7 @@
 //! What the audit log and the request log say about native requests.
 
 use blockraft_blocks::{Cid, Codec, Multihash};
-use blockraft_node::request_record::{Log, RequestRecord};
+use blockraft_node::internal::{Log, RequestRecord};
 use blockraft_protocol::client::swarm::{SwarmAnswer, SwarmFault};
 use blockraft_protocol::client::{
     Answer, AnyRequest, AuditScope, BucketAnswer, ChangeMembersOutcome, DeleteOutcome, GraphAnswer, GraphResponse,

@@ -92,7 +92,6 @@ impl Service {
     }
 
     /// As [`finish`](Self::finish), and returns whether all requests have ended. Either may be called again.
-    #[doc(hidden)]
     pub async fn drain(&self, time_max: Duration) -> bool {
         self.is_finishing.store(true, Ordering::SeqCst);
         let all = u32::try_from(REQUESTS_MAX).unwrap_or(u32::MAX);

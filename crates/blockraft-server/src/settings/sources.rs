@@ -135,7 +135,6 @@ impl Overrides {
 }
 
 /// A warning for each `BLOCKRAFT_…` variable that nothing reads, for commands that don't load a node's settings.
-#[doc(hidden)]
 #[must_use]
 pub fn unknown_variables() -> Vec<String> {
     let mut overrides = Overrides::default();

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use blockraft_blocks::hooked::Hooks;
+use blockraft_blocks::internal::Hooks;
 use blockraft_blocks::{BlockStore, Multihash, ReadError};
 use blockraft_catalog::Table;
 use blockraft_log::{

@@ -15,7 +15,8 @@ use rand::{RngExt, SeedableRng};
 use tokio::time::timeout;
 
 use super::stored_cluster::{BLOCKS, COMPACTING, PATIENCE, StoredCluster, blocks, files, serves_all, stop, until};
-use crate::{ErrorKind, Server, ServerError, cure_for};
+use crate::cure::cure_for;
+use crate::{ErrorKind, Server, ServerError};
 
 #[tokio::test]
 async fn single_damages_heal_or_name_their_cure() {

@@ -7,9 +7,8 @@ use blockraft_catalog::settings_records::{DENYLIST_PIN, PART_BYTES, PARTS};
 use blockraft_client::{Client, CollectPurpose, Consistency, UnpinExtents, UnpinOptions};
 
 use crate::Server;
-use crate::cluster_settings::{
-    ClusterSettingError, DENYLIST, appended_rules, deny, deny_in, denylist_blocks, get, named_denylists, set, unset,
-};
+use crate::cluster_settings::denylists::{appended_rules, denylist_blocks};
+use crate::cluster_settings::{ClusterSettingError, DENYLIST, deny, deny_in, get, named_denylists, set, unset};
 use crate::init;
 use crate::tests::cluster_settings::{admin, block, lone, status};
 use crate::tests::stored_cluster::until;

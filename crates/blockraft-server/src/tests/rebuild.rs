@@ -17,12 +17,13 @@ use futures::future::join_all;
 use tokio::time::timeout;
 
 use super::stored_cluster::{COMPACTING, PATIENCE, StoredCluster, blocks, files, serves_all, stop, until};
+use crate::cure::cure_for;
 use crate::data_dir::{DataDir, NodeFile};
 use crate::rebuild::kept::aside;
-use crate::rebuild::replacement::POSTPONED;
+use crate::rebuild::replacement::{POSTPONED, request_rebuild};
 use crate::recover::{recover, survey};
 use crate::tests::settle::settle;
-use crate::{ErrorKind, Server, cure_for, request_rebuild};
+use crate::{ErrorKind, Server};
 
 async fn filled(nodes: &[u64], settings: &[(&str, u64)]) -> StoredCluster {
     let cluster = StoredCluster::formed(nodes.len() as u16);

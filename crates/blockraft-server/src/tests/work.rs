@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use blockraft_blocks::hooked::Hooked;
+use blockraft_blocks::internal::Hooked;
 use blockraft_blocks::{Block, BlockStore, HashCode, MemoryStore};
 use blockraft_catalog::MemoryTable;
 use blockraft_http::{HttpConfig, Server};

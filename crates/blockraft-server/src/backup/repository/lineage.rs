@@ -25,5 +25,4 @@ pub(crate) fn descends(one: &Backup, next: &Backup) -> bool {
 
 /// The prefix of the references that become [`Backup::ancestors`]. The cluster's id follows, and the
 /// [record](blockraft_catalog::Target::record) is the position.
-#[doc(hidden)]
-pub const ANCESTOR_REFERENCES: &str = Reserved::Ancestor.prefix();
+pub(crate) const ANCESTOR_REFERENCES: &str = Reserved::Ancestor.prefix();

@@ -37,7 +37,6 @@ pub trait Source: Send + Sync {
 }
 
 /// A peer or IPNS key. It can't be serialized, and `Debug` hides the secret.
-#[doc(hidden)]
 pub struct SwarmKey {
     /// The name of the key.
     pub name: String,

@@ -16,7 +16,8 @@ use futures::TryStreamExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 
-use crate::backup::repository::{Backup, BackupError, Cause, OnLack, Repository, Source, SourcePage, SwarmKey};
+use crate::backup::repository::source::SwarmKey;
+use crate::backup::repository::{Backup, BackupError, Cause, OnLack, Repository, Source, SourcePage};
 
 pub(super) struct Cluster {
     pub(super) id: u8,
