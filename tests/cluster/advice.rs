@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use blockraft_node::simulation::Process;
+use blockraft_node::internal::simulation::Process;
 use blockraft_node::{BucketOperation, Consistency, Node};
 use blockraft_objects::ObjectStore;
 use blockraft_protocol::health::{NextStep, State};

@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use blockraft_blocks::Codec;
-use blockraft_node::simulation::Process;
+use blockraft_node::internal::simulation::Process;
 use blockraft_node::{BucketOperation, PinOptions};
 use blockraft_tests::bucket::{attach, block, brisk, put_all, until};
 use blockraft_tests::{Cluster, PATIENCE, settle, virtual_time};

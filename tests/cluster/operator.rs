@@ -5,7 +5,7 @@
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
-use blockraft_node::simulation::Process;
+use blockraft_node::internal::simulation::Process;
 use blockraft_node::{BucketOperation, Consistency, Node};
 use blockraft_protocol::health::{NextStep, NoReport, Observation, Observations, State, Verdict};
 use blockraft_tests::bucket::{Fault, block, put_all};

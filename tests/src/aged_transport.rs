@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use blockraft_transport::hooked::Hooks;
+use blockraft_transport::internal::Hooks;
 use blockraft_transport::{Bulk, Transport};
 use blockraft_types::NodeId;
 

@@ -3,7 +3,7 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_transport::hooked::Hooks;
+use blockraft_transport::internal::Hooks;
 use blockraft_transport::{Incoming, PathStatus, PeerStatus, Transport};
 use blockraft_types::NodeId;
 use tokio::sync::Mutex;

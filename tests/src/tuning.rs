@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use blockraft_core::{Config, Options};
 use blockraft_node::NodeConfig;
-use blockraft_node::simulation::Process;
+use blockraft_node::internal::simulation::Process;
 
 use crate::settle::{PATIENCE, WATCHDOG};
 

@@ -9,7 +9,7 @@ pub mod runtime {
     use core::time::Duration;
     use std::io;
 
-    use blockraft_node::simulation::{self, Process, Work};
+    use blockraft_node::internal::simulation::{self, Process, Work};
 
     /// Builds a runtime with a paused clock.
     #[derive(Debug)]

@@ -8,7 +8,7 @@ use blockraft_blocks::{Block, Codec, HashCode, MemoryStore};
 use blockraft_client::{Client, ClientConfig, Member};
 use blockraft_log::MemoryDisk;
 use blockraft_node::{Identity, Node, NodeConfig, Parts};
-use blockraft_server::native::{About, Service};
+use blockraft_server::internal::{About, Service};
 use blockraft_table::MemoryTable;
 use blockraft_transport_quic::{AdmitAll, Authority, QuicConfig, QuicLimits, QuicTransport, ResetKey, Subject};
 use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};

@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use blockraft_blocks::Cid;
 use blockraft_blocks::cid::ParseCidError;
-use blockraft_client::reports::Asked;
+use blockraft_client::internal::reports::Asked;
 use blockraft_client::status::furthest;
 use blockraft_client::{Client, ClientAccess, ClientConfig, Consistency, Member};
 use blockraft_files::dag::path::{ContentPath, ParsePathError};
 use blockraft_input::value;
 use blockraft_protocol::health::Names;
-use blockraft_server::{MemberNames, recorded_names};
+use blockraft_server::internal::{MemberNames, recorded_names};
 use blockraft_transport_quic::Credentials;
 use blockraft_types::NodeId;
 use clap::{Args, ValueEnum};

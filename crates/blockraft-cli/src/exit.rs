@@ -6,7 +6,7 @@ use std::iter;
 use std::path::Path;
 use std::process::ExitCode;
 
-use blockraft_blocks::error_kind;
+use blockraft_blocks::internal;
 use blockraft_client::{BucketError, ConnectError, ErrorKind, GraphError, LoadError, Unavailable};
 use blockraft_input::shell::ShellCommand;
 use blockraft_server::certificates::CertificateError;
@@ -132,7 +132,7 @@ impl Failure {
 
 /// The cause of `error`, if members were reached and none carried out the request in time.
 pub(crate) fn timeout_behind<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a Unavailable> {
-    let unavailable = error_kind::causes(error).find_map(|cause| match cause.downcast_ref() {
+    let unavailable = internal::causes(error).find_map(|cause| match cause.downcast_ref() {
         // All other errors have it as their source.
         Some(BucketError::Unavailable(unavailable)) => Some(unavailable),
         _ => cause.downcast_ref(),

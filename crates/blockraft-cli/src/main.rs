@@ -43,7 +43,7 @@ use std::sync::mpsc;
 use std::time::Duration;
 use std::{io, thread};
 
-use blockraft_server::settings::unknown_variables;
+use blockraft_server::internal::unknown_variables;
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use tokio::runtime::{Builder, Runtime};
 

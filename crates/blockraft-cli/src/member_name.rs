@@ -3,7 +3,7 @@
 use std::str::FromStr;
 
 use blockraft_input::value;
-use blockraft_server::MemberNames;
+use blockraft_server::internal::MemberNames;
 use blockraft_types::NodeId;
 
 use crate::exit::Failure;

@@ -5,7 +5,7 @@
 
 use std::path::Path;
 
-use blockraft_server::typed;
+use blockraft_server::internal::typed;
 
 use crate::exit::{Exit, Failure};
 use crate::migration::carrier::Carrier;

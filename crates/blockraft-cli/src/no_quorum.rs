@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use blockraft_client::reports::observe;
+use blockraft_client::internal::reports::observe;
 use blockraft_client::{Client, ClientConfig};
 use blockraft_protocol::health::Verdict;
-use blockraft_server::recorded_names;
+use blockraft_server::internal::recorded_names;
 use tokio::time::timeout;
 
 use crate::connection::ConnectionArguments;

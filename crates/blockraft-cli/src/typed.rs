@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use blockraft_input::{duration, value};
 use blockraft_objects_s3::Target;
-use blockraft_server::typed as rules;
+use blockraft_server::internal::typed as rules;
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::error::{ContextKind, ContextValue};
 

@@ -4,7 +4,7 @@ use std::env;
 use std::ffi::OsStr;
 
 use blockraft_input::value;
-use blockraft_server::typed::{path, refuse_secret};
+use blockraft_server::internal::typed::{path, refuse_secret};
 use clap::builder::{Resettable, TypedValueParser, ValueParser};
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;

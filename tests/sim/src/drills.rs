@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use blockraft_blocks::{Block, HashCode};
 use blockraft_catalog::cold::{Phase, Stamp};
-use blockraft_node::simulation::{self, Process};
+use blockraft_node::internal::simulation::{self, Process};
 use blockraft_node::{
     BucketOperation, ColdPolicy, CollectionMode, CollectionPolicy, NodeConfig, Parts, WriteError, start,
 };

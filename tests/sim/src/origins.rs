@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use blockraft_node::simulation::{Event, TaskId};
+use blockraft_node::internal::simulation::{Event, TaskId};
 use blockraft_types::{LogIndex, Position};
 use bytes::Bytes;
 

@@ -14,7 +14,7 @@ mod uploads;
 use core::cell::RefCell;
 use std::rc::Rc;
 
-use blockraft_node::simulation;
+use blockraft_node::internal::simulation;
 use tokio::runtime::Builder;
 use tokio::time::sleep;
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use blockraft_client::{CanStop, StopVerdict};
 use blockraft_protocol::health::{Problem, ProblemKind};
-use blockraft_server::recorded_names;
+use blockraft_server::internal::recorded_names;
 use clap::Args;
 use serde_json::json;
 

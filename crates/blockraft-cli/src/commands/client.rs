@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use blockraft_server::certificates::{AuthorityFolder, IssuedClient, Signer};
-use blockraft_server::client_records::await_replication;
+use blockraft_server::internal::client_records::await_replication;
 use blockraft_transport_quic::ClientName;
 use clap::{Args, Subcommand};
 use serde_json::json;

@@ -9,7 +9,8 @@ use blockraft_client::Client;
 use blockraft_http::Denylist;
 use blockraft_input::text;
 use blockraft_server::cluster_settings::{self, ClusterSettingError, DENYLIST, VALUE_BYTES_MAX, is_denylist};
-use blockraft_server::typed::{path, refuse_secret};
+use blockraft_server::internal::appended_rules;
+use blockraft_server::internal::typed::{path, refuse_secret};
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
@@ -189,7 +190,7 @@ async fn get(client: &Client, key: &str, output: &mut Output) -> Result<Exit, Fa
     let value = cluster_settings::get(client, key).await;
     if matches!(value, Err(ClusterSettingError::Foreign(_) | ClusterSettingError::Block { .. })) {
         // Whoever replaces the unreadable list needs these rules.
-        for rule in cluster_settings::appended_rules(client, key).await.unwrap_or_default().lines() {
+        for rule in appended_rules(client, key).await.unwrap_or_default().lines() {
             output.remark(format_args!("appended rule: {}", blockraft_input::shown::escaped(rule)));
         }
     }

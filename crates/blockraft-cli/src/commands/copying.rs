@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use blockraft_client::reports::of_leader;
+use blockraft_client::internal::reports::of_leader;
 use blockraft_protocol::client::{Connection, MemberKind, MemberStatus};
 use tokio::time::sleep;
 

@@ -3,7 +3,8 @@
 use std::io::{self, IsTerminal};
 
 use blockraft_files::dag::path::ContentPath;
-use blockraft_files::{CidMap, ExportError, MemoryBudget, export_large, resolve};
+use blockraft_files::internal::{CidMap, MemoryBudget};
+use blockraft_files::{ExportError, export_large, resolve};
 use blockraft_input::shown::escaped;
 use clap::Args;
 use tokio::io::BufWriter;

@@ -8,7 +8,7 @@ use blockraft_catalog::Target;
 use blockraft_client::{Client, Consistency, GraphError, ReferenceChange};
 use blockraft_input::text;
 use blockraft_server::certificates::AuthorityFolder;
-use blockraft_server::client_records::{keys_to_revoke, members_without_records};
+use blockraft_server::internal::client_records::{keys_to_revoke, members_without_records};
 use blockraft_server::lost_keys::{LOST_KEYS, LOST_KEYS_MAX, LostKey, holder, key_of, reference_name};
 use blockraft_transport_quic::{ClientName, KeyFingerprint, held_certificates};
 use clap::{Args, Subcommand};

@@ -17,7 +17,7 @@ use blockraft_protocol::health::member_problems;
 use blockraft_server::address::{self, ip_of, is_dialable, listening_for};
 use blockraft_server::certificates::AuthorityFolder;
 use blockraft_server::data_dir::NodeFile;
-use blockraft_server::recorded_names;
+use blockraft_server::internal::recorded_names;
 use blockraft_server::token::Token;
 use blockraft_server::whereabouts::{self, Whereabouts};
 use blockraft_transport::PeerAddress;

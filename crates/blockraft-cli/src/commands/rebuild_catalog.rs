@@ -2,8 +2,8 @@
 
 use std::path::PathBuf;
 
+use blockraft_server::internal::request_rebuild;
 use blockraft_server::recover::data_dir_in;
-use blockraft_server::request_rebuild;
 use clap::Args;
 use serde_json::json;
 

@@ -5,12 +5,10 @@ use std::path::{Path, PathBuf};
 
 use blockraft_driver::forced_recovery::{Plan, RecoveryRefusal};
 use blockraft_input::shell::ShellCommand;
-use blockraft_server::MemberNames;
 use blockraft_server::data_dir::NodeFile;
+use blockraft_server::internal::{MemberNames, bucket_prefix, fenced_by, is_rehearsal, starts_with_secret};
 use blockraft_server::recover::{Recovered, Survey, further_checkpoint, is_rolled_back, recover, survey};
-use blockraft_server::recover::{
-    bucket_prefix, data_dir_in, fenced_by, is_rehearsal, lift_fence, mark_as_rehearsal, starts_with_secret,
-};
+use blockraft_server::recover::{data_dir_in, lift_fence, mark_as_rehearsal};
 use blockraft_types::{Membership, NodeId, Position};
 use clap::Args;
 use serde_json::json;

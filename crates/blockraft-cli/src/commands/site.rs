@@ -4,7 +4,7 @@ use blockraft_client::{Client, Consistency};
 use blockraft_input::shown::escaped;
 use blockraft_input::value;
 use blockraft_server::cluster_settings::{add_sites, list_sites, remove_site};
-use blockraft_server::typed::refuse_secret;
+use blockraft_server::internal::typed::refuse_secret;
 use clap::Subcommand;
 use serde_json::json;
 

@@ -8,7 +8,7 @@ use core::time::Duration;
 use std::io;
 use std::sync::Arc;
 
-use blockraft_node::{MemoryBudget, Parked, Reservation};
+use blockraft_node::internal::{MemoryBudget, Parked, Reservation};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep};
 

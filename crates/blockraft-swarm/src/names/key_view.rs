@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use blockraft_node::swarm::{KeyReport, LackingKey};
+use blockraft_node::internal::{KeyReport, LackingKey};
 use libp2p::PeerId;
 
 use crate::address::ipns_name;

@@ -41,8 +41,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use blockraft_input::shell::ShellCommand;
+use blockraft_node::internal::{KeyCaller, KeyProblems, KeyRequest, KeyResponse, PrivateKey};
+use blockraft_node::swarm::SwarmError;
 use blockraft_node::swarm::SwarmErrorKind::{Absent, Failed, Invalid};
-use blockraft_node::swarm::{KeyCaller, KeyProblems, KeyRequest, KeyResponse, PrivateKey, SwarmError};
 use blockraft_node::{Consistency, Node};
 use futures::future::{FutureExt, join};
 use futures::stream::{self, FuturesUnordered, StreamExt};

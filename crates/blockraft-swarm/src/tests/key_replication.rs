@@ -8,7 +8,8 @@ use std::sync::Arc;
 
 use blockraft_catalog::{Label, ReferenceChange, Target};
 use blockraft_node::Consistency;
-use blockraft_node::swarm::{KeyRequest, KeyResponse, Publishing, SwarmErrorKind};
+use blockraft_node::internal::{KeyRequest, KeyResponse};
+use blockraft_node::swarm::{Publishing, SwarmErrorKind};
 use blockraft_types::NodeId;
 use futures::future::join_all;
 use libp2p::identity::Keypair;

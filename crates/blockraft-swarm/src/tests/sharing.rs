@@ -6,8 +6,9 @@ use std::sync::Arc;
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::FOLDERS_PIN;
+use blockraft_node::internal::MemoryBudget;
 use blockraft_node::swarm::Sharing;
-use blockraft_node::{MemoryBudget, Owner, OwnerUpdate, PinExtent, PinOptions};
+use blockraft_node::{Owner, OwnerUpdate, PinExtent, PinOptions};
 use futures::future::{join, join_all};
 use libp2p::swarm::ConnectionId;
 use libp2p::{Multiaddr, PeerId};

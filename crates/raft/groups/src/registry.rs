@@ -14,7 +14,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use blockraft_platform::{DataPath, open_lock_file, sync_directory, sync_parent, sync_with_ancestors};
-use blockraft_raft::has_never_joined;
+use blockraft_raft::internal::has_never_joined;
 use blockraft_types::NodeId;
 use parking_lot::Mutex;
 use tracing::warn;

@@ -4,7 +4,8 @@ use core::sync::atomic::Ordering;
 use std::io;
 use std::sync::Arc;
 
-use blockraft_raft::{BackgroundSync, Database, RequestTable};
+use blockraft_raft::internal::BackgroundSync;
+use blockraft_raft::{Database, RequestTable};
 
 use crate::backend::Backend;
 use crate::replica::{Replica, needs_restart};

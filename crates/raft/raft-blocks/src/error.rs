@@ -3,7 +3,8 @@
 use std::io;
 
 use blockraft_blocks::CidStore;
-use blockraft_raft::{COMMAND_BYTES_MAX, Error, command_too_large};
+use blockraft_raft::internal::command_too_large;
+use blockraft_raft::{COMMAND_BYTES_MAX, Error};
 use bytes::Bytes;
 use cid::Cid;
 

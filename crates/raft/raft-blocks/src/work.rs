@@ -25,7 +25,7 @@ impl<B: Backend> Replica<B> {
 
     /// Precedes a change by `commands`. Holds are recorded from the first command of protocol 2 that reaches the blocks.
     pub(crate) fn follow_protocol(&self, commands: usize) -> io::Result<()> {
-        let has_holds = commands > 0 && blockraft_raft::applied_protocol() >= 2;
+        let has_holds = commands > 0 && blockraft_raft::internal::applied_protocol() >= 2;
         if has_holds { self.copies.write().record_holds() } else { Ok(()) }
     }
 

@@ -1,6 +1,6 @@
 //! Negative controls with two equal requests.
 
-use blockraft_node::simulation::{Event, TaskId};
+use blockraft_node::internal::simulation::{Event, TaskId};
 use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, LogIndex, Position, Term};
 use bytes::Bytes;
 

@@ -7,7 +7,7 @@ use std::sync::{OnceLock, Weak};
 use async_trait::async_trait;
 use blockraft_driver::high_water::HighWaterMark;
 use blockraft_node::WIRE_VERSIONS;
-use blockraft_node::simulation::TaskId;
+use blockraft_node::internal::simulation::TaskId;
 use blockraft_node_core::payloads::message::Message;
 use blockraft_transport::bulk_inbox::BulkInbox;
 use blockraft_transport::inbox::{FrameSender, Inbox};

@@ -7,7 +7,7 @@ use core::pin::Pin;
 use core::task::Poll;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
-use blockraft_node::simulation;
+use blockraft_node::internal::simulation;
 use futures::FutureExt;
 use futures::future::LocalBoxFuture;
 use tokio::runtime::{Builder, Handle, Runtime};

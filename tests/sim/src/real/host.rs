@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use blockraft_node::Node;
-use blockraft_node::simulation::Process;
+use blockraft_node::internal::simulation::Process;
 use blockraft_node_core::keeper::Rows;
 use tokio::time::sleep;
 

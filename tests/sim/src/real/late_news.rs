@@ -1,7 +1,7 @@
 //! Faults that delay news between the parts of one node, as a busy scheduler does.
 
 use blockraft_blocks::VouchedBlock;
-use blockraft_node::simulation::{self, Process};
+use blockraft_node::internal::simulation::{self, Process};
 use blockraft_node_core::member::assembly::Assembly;
 use blockraft_node_core::payloads::Input;
 use blockraft_types::Role;

@@ -2,7 +2,7 @@
 
 use blockraft_blocks::{Block, Multihash};
 use blockraft_catalog::{AnyCommand, Command, Outcome, RowPage, Settled};
-use blockraft_node::simulation::TaskId;
+use blockraft_node::internal::simulation::TaskId;
 use blockraft_node::{Answer, Consistency, Count, ReadError, WriteError, Written};
 use blockraft_node_core::member::write_course::Done;
 use blockraft_types::{LogIndex, Position};

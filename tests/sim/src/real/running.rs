@@ -5,8 +5,8 @@ use std::sync::{Arc, OnceLock};
 
 use blockraft_catalog::MemoryTable;
 use blockraft_log::{FailingWrite, FaultyLog, LogFaults, MemoryLog, Reached};
-use blockraft_node::simulation::{Process, TaskId, Work};
-use blockraft_node::start::start_inspected;
+use blockraft_node::internal::simulation::{Process, TaskId, Work};
+use blockraft_node::internal::start_inspected;
 use blockraft_node::{Node, NodeConfig, Parts, StopReason};
 use blockraft_node_core::payloads::message::BulkHeader;
 use blockraft_types::NodeId;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use blockraft_blocks::{HashCode, Multihash, VouchedBlock, VouchedStore};
 use blockraft_catalog::Outcome;
-use blockraft_node::simulation::TaskId;
+use blockraft_node::internal::simulation::TaskId;
 use blockraft_node::{StopReason, WriteError};
 use blockraft_node_core::member::forwarding::BatchFate;
 use blockraft_node_core::member::write_course::CommandFate;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use blockraft_node::simulation;
+use blockraft_node::internal::simulation;
 use blockraft_transport::bulk_inbox::BulkInbox;
 use blockraft_transport::inbox::{FrameSender, Inbox};
 use blockraft_transport::{Bulk, BulkError, Incoming, PathStatus, Peer, PeerAddress, PeerStatus, SendError, Transport};

@@ -7,9 +7,8 @@ use std::rc::Rc;
 
 use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_files::{AccessError, BlockAccess};
-use blockraft_node::{
-    Account, ChargeError, Consistency, Node, Owner, PinError, PinOptions, UnpinOptions, Upload, UploadKind,
-};
+use blockraft_node::internal::{Upload, UploadKind};
+use blockraft_node::{Account, ChargeError, Consistency, Node, Owner, PinError, PinOptions, UnpinOptions};
 use tokio::time::sleep;
 
 use crate::law::Law;

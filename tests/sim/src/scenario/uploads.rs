@@ -3,8 +3,9 @@
 use core::time::Duration;
 use std::rc::Rc;
 
-use blockraft_node::simulation::Task;
-use blockraft_node::{Node, OwnerUpdate, UploadKind};
+use blockraft_node::internal::UploadKind;
+use blockraft_node::internal::simulation::Task;
+use blockraft_node::{Node, OwnerUpdate};
 use blockraft_node_core::keeper::Rows;
 use futures::FutureExt;
 use tokio::sync::oneshot;

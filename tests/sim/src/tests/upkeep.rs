@@ -8,7 +8,7 @@ use blockraft_catalog::{
     ClusterVersion, GraphCommand, GraphOutcome, Label, Names, NewPin, Notes, PinMode, PinRoot, ReferenceChange,
     RequestCommand, Target, Vertex,
 };
-use blockraft_node::simulation::{Event, TaskId};
+use blockraft_node::internal::simulation::{Event, TaskId};
 use blockraft_node::{AuditFinding, CatalogAlarm, CatalogAudit};
 use blockraft_types::{LogIndex, NodeId};
 

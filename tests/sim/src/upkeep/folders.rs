@@ -8,7 +8,7 @@ use blockraft_catalog::{FOLDERS_PIN, Label, PinRoot, ReferenceChange, Target, Ve
 use blockraft_files::dag::dag_pb::PbNode;
 use blockraft_files::mutable::{Change, Draft, FolderError, Source, Stat, WriteOptions};
 use blockraft_files::{AccessError, BlockAccess};
-use blockraft_node::simulation::Process;
+use blockraft_node::internal::simulation::Process;
 use blockraft_node::{Consistency, Folders, FoldersError, PinOptions};
 use futures::future::{Either, join, join3, select};
 use tokio::time::{Instant, sleep, timeout};

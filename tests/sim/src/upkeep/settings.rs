@@ -5,7 +5,7 @@ use core::cell::Cell;
 use blockraft_blocks::Cid;
 use blockraft_catalog::settings_records::{Head, SETTINGS};
 use blockraft_catalog::{Label, ReferenceChange, Target};
-use blockraft_node::settings_gate::SettingsWatch;
+use blockraft_node::internal::SettingsWatch;
 use blockraft_node::{Consistency, ReferenceError};
 use blockraft_node_core::member::settings_store::{Change, Failure, Store, read, unset, write};
 use blockraft_types::LogIndex;

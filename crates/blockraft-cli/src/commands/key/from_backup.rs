@@ -3,7 +3,8 @@
 use blockraft_client::{KeyList, NodeId, PrivateKey, SELF_KEY};
 use blockraft_input::shown::escaped;
 use blockraft_objects_s3::Target;
-use blockraft_server::backup::repository::{Backup, BackupError, Repository, SwarmKey};
+use blockraft_server::backup::repository::{Backup, BackupError, Repository};
+use blockraft_server::internal::SwarmKey;
 use blockraft_swarm::ipns_name_of;
 use clap::Args;
 

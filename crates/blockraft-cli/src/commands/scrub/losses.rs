@@ -6,7 +6,7 @@ use blockraft_blocks::{Cid, Codec, Multihash};
 use blockraft_catalog::{FOLDERS_PIN, FOLDERS_REFERENCE};
 use blockraft_client::{Client, Consistency, NamedPin, PinExtent};
 use blockraft_files::dag::links::{LinksLimits, links, stored};
-use blockraft_server::cluster_settings::denylist_blocks;
+use blockraft_server::internal::denylist_blocks;
 use blockraft_types::NodeId;
 use futures::future::join_all;
 

@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use blockraft_client::reports::observe;
-pub(crate) use blockraft_client::reports::{Asked, group, leads, of_leader, of_node, reports};
+use blockraft_client::internal::reports::observe;
+pub(crate) use blockraft_client::internal::reports::{Asked, group, leads, of_leader, of_node, reports};
 use blockraft_client::status::furthest;
 use blockraft_client::{BucketPhase, BucketStatus, Client, PutTimes};
 use blockraft_protocol::health::{Names, Observations};
 use blockraft_server::backup::last_backup_lacks_keys;
 use blockraft_server::cluster_settings::{differences, is_pin_expiry_paused};
-use blockraft_server::recorded_names;
+use blockraft_server::internal::recorded_names;
 use blockraft_types::NodeId;
 use futures::future::join_all;
 use tokio::time::timeout;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
-use blockraft_transport::hooked::{Hooked, Hooks};
+use blockraft_transport::internal::{Hooked, Hooks};
 use blockraft_transport::{
     AdmitAll, Binding, Faults, Faulty, Network, Peer, PeerAddress, SendError, Transport, TransportOpener,
 };

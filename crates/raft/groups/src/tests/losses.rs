@@ -3,7 +3,7 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_transport::hooked::{Hooked, Hooks};
+use blockraft_transport::internal::{Hooked, Hooks};
 use blockraft_transport::{
     Binding, ConnectFailure, Faults, IdentityPolicy, IdentityRefusal, Incoming, Network, Peer, PeerAddress, Probe,
     Transport, TransportOpener,

@@ -17,7 +17,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use blockraft_raft::Tasks;
+use blockraft_raft::internal::Tasks;
 use blockraft_test_inputs::{replay_hint, rounds, seeds};
 use tokio::sync::mpsc;
 use tokio::time::timeout;

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use blockraft_blocks::MemoryStore;
-use blockraft_raft::{App, Snapshot, SnapshotPurpose, SnapshotReader, StoredType};
+use blockraft_raft::internal::StoredType;
+use blockraft_raft::{App, Snapshot, SnapshotPurpose, SnapshotReader};
 use blockraft_table::{KeyRange, MemoryTable, Table};
 
 use crate::blocks::Blocks;

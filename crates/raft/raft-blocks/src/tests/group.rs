@@ -14,7 +14,7 @@ use blockraft_raft::{App, Builder, Error, MemoryStorage, Network, NodeId, RaftCo
 use blockraft_table::MemoryTable;
 use blockraft_testkit::rand::SeedableRng;
 use blockraft_testkit::rand::rngs::StdRng;
-use blockraft_transport::hooked::{Hooked, Hooks};
+use blockraft_transport::internal::{Hooked, Hooks};
 use blockraft_transport::{Binding, Bulk, SendError, Transport, TransportOpener};
 use bytes::Bytes;
 use parking_lot::Mutex;

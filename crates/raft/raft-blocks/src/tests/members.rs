@@ -1,7 +1,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use blockraft_blocks::hooked::{Hooked, Hooks};
+use blockraft_blocks::internal::{Hooked, Hooks};
 use blockraft_blocks::{BlockStore, MemoryStore};
 use blockraft_log_redb::RedbLog;
 use blockraft_raft::{Builder, ErrorKind, MemoryStorage, Network, NodeId, RaftConfig, RaftNode};

@@ -4,7 +4,7 @@ use core::sync::atomic::{AtomicBool, Ordering};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use blockraft_blocks::hooked::{Hooked, Hooks};
+use blockraft_blocks::internal::{Hooked, Hooks};
 use blockraft_blocks::store::ReadError;
 use blockraft_blocks::{BlockStore, MemoryStore, Multihash};
 use blockraft_blocks::{CidStore, StoreResult};

@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::sync::Arc;
 
-use blockraft_raft::{ErrorKind, MemoryStorage, RaftConfig, RaftNode, Tasks};
+use blockraft_raft::internal::Tasks;
+use blockraft_raft::{ErrorKind, MemoryStorage, RaftConfig, RaftNode};
 use blockraft_transport::{Faults, Network, Transport};
 use blockraft_types::NodeId;
 use parking_lot::Mutex;

@@ -7,7 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use blockraft_raft::{Builder, Error, ErrorKind, NodeId, Work};
+use blockraft_raft::internal::Work;
+use blockraft_raft::{Builder, Error, ErrorKind, NodeId};
 use blockraft_table::memory;
 use blockraft_testkit::rand::rngs::StdRng;
 use blockraft_testkit::rand::seq::IndexedRandom;
