@@ -1,6 +1,6 @@
 //! What the log engines share: a directory's lock, version record and watermark, and the migration between engines.
 //!
-//! This crate has no stable API. Use `blockraft-log-file` or `blockraft-log-redb`, whose tests also cover it.
+//! This module has no stable API. Use `blockraft-log-file` or `blockraft-log-redb`, whose tests also cover it.
 //!
 //! # Dependencies
 //!
@@ -18,7 +18,10 @@
 //! A RocksDB log also has a `FORMAT` file, so each engine refuses the others' directories. No two engines share the
 //! name of any other file.
 
-#![expect(clippy::disallowed_methods, reason = "this module handles the files of logs, and nothing else in the crate uses it")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "this module handles the files of logs, and nothing else in the crate uses it"
+)]
 
 mod engine;
 mod format;
@@ -27,7 +30,6 @@ mod migration;
 mod volume;
 mod watermark;
 
-#[doc(hidden)]
 pub use crate::directory::{
     engine::Engine,
     format::{Refusal, open_format, raise_format},

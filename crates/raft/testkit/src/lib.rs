@@ -34,9 +34,10 @@
 //! ```
 
 mod addresses;
-mod simulation;
 #[doc(hidden)]
-pub mod suite;
+pub mod internal;
+mod simulation;
+mod suite;
 
 pub use rand;
 
