@@ -130,7 +130,7 @@ mod peers;
 mod pins;
 mod plane;
 mod read;
-mod report;
+mod request_record;
 mod runtime;
 mod scrub;
 mod settings_gate;

@@ -5,7 +5,6 @@
 use core::time::Duration;
 
 use blockraft_blocks::{HashCode, Multihash};
-pub use blockraft_catalog::settings_records::Head;
 use blockraft_catalog::{Label, Reference};
 use blockraft_protocol::client::SettingStatus;
 use blockraft_types::LogIndex;
